@@ -100,7 +100,7 @@ pub struct Transition {
 /// The reason why a node joined or left a view.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Cause {
-    /// What happened to the node.
+    /// Kind of change to the node.
     #[prost(enumeration = "CauseKind", tag = "1")]
     pub kind: i32,
     /// Name of the affected node.
@@ -113,7 +113,7 @@ pub struct Cause {
     #[prost(string, tag = "4")]
     pub text: ::prost::alloc::string::String,
 }
-/// What one node observed about another node on one channel.
+/// One node's observation of another node on one channel.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Observation {
     /// Name of the observing node.
@@ -242,7 +242,7 @@ pub struct Channel {
     #[prost(string, tag = "11")]
     pub last_failure: ::prost::alloc::string::String,
 }
-/// Who made a call.
+/// Identity and origin of a caller.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Caller {
     /// Its account; "anonymous" if it has none.
@@ -299,7 +299,7 @@ impl ViewState {
         }
     }
 }
-/// What happened to a node.
+/// Kind of change to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum CauseKind {
@@ -366,7 +366,7 @@ pub enum NodeState {
     Member = 1,
     /// The node is known but not in that view. It is joining, or too few members can reach it.
     Outsider = 2,
-    /// The node is leaving the cluster on request.
+    /// The node is leaving the cluster on request, or has left it.
     Leaving = 3,
     /// An operator evicted the node. The members refuse it until it is readmitted.
     Evicted = 4,
@@ -705,7 +705,7 @@ impl ErrorReason {
         }
     }
 }
-/// What a method requires of its caller. A method that names paths also needs access to their spaces.
+/// Right that a method requires of its caller. A method that names paths also needs access to their spaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum Right {
@@ -793,7 +793,7 @@ pub struct Account {
     #[prost(message, optional, tag = "5")]
     pub limits: ::core::option::Option<AccountLimits>,
 }
-/// How much one account may use. 0 means no limit.
+/// Resource limits of one account. 0 means no limit.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AccountLimits {
     /// Sessions in the cluster.
@@ -828,7 +828,7 @@ pub struct Space {
     /// A group whose accounts may use the space; empty for none.
     #[prost(string, tag = "3")]
     pub group: ::prost::alloc::string::String,
-    /// What other accounts may do.
+    /// Access that other accounts have.
     #[prost(enumeration = "SpaceAccess", tag = "4")]
     pub others: i32,
 }
@@ -992,7 +992,7 @@ pub struct CreateAccessKeyRequest {
     /// An account of the rules.
     #[prost(string, tag = "1")]
     pub account: ::prost::alloc::string::String,
-    /// How long the key is valid: 1 s to 3,660 days; unset means 90 days.
+    /// Lifetime of the key: 1 s to 3,660 days; unset means 90 days.
     #[prost(message, optional, tag = "2")]
     pub ttl: ::core::option::Option<::prost_types::Duration>,
 }
@@ -1015,7 +1015,7 @@ pub struct CreateCertificateRequest {
     /// An account of the rules.
     #[prost(string, tag = "1")]
     pub account: ::prost::alloc::string::String,
-    /// How long the certificate is valid: 1 s to 3,660 days; unset means 90 days.
+    /// Lifetime of the certificate: 1 s to 3,660 days; unset means 90 days.
     #[prost(message, optional, tag = "2")]
     pub ttl: ::core::option::Option<::prost_types::Duration>,
     /// Signing request (PKCS #10, PEM) with an ECDSA P-256 key and SHA-256. Only its key is used.
@@ -1106,7 +1106,7 @@ pub struct RefusedCalls {
     /// The method, such as "LockService/AcquireLock".
     #[prost(string, tag = "2")]
     pub method: ::prost::alloc::string::String,
-    /// What the caller lacks, such as "the right use".
+    /// Permission that the caller lacks, such as "the right use".
     #[prost(string, tag = "3")]
     pub lacks: ::prost::alloc::string::String,
     /// The number of calls.
@@ -1142,7 +1142,7 @@ pub struct ExplainAccessResponse {
     #[prost(string, repeated, tag = "3")]
     pub reasons: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
-/// How strictly agents apply the rules.
+/// Strictness with which agents apply the rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum AccessMode {
@@ -1181,7 +1181,7 @@ impl AccessMode {
         }
     }
 }
-/// What an account may do in a space.
+/// Access of an account to a space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum SpaceAccess {
@@ -3557,7 +3557,7 @@ pub struct BarrierPlan {
     /// True if the participants also wait for each other when they leave.
     #[prost(bool, tag = "4")]
     pub is_double: bool,
-    /// What happens if a participant leaves before all have arrived.
+    /// Policy for a participant that leaves before all have arrived.
     #[prost(enumeration = "DeparturePolicy", tag = "5")]
     pub departure: i32,
     /// Maximum duration of a generation, from the first arrival to the last; unlimited if unset.
@@ -3878,7 +3878,7 @@ pub struct AbortBarrierResponse {
     #[prost(uint64, tag = "2")]
     pub generation: u64,
 }
-/// What happens if a participant leaves before all have arrived.
+/// Policy for a participant that leaves before all have arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum DeparturePolicy {
@@ -5713,7 +5713,7 @@ pub struct Binding {
     /// Use of the name.
     #[prost(enumeration = "NameKind", tag = "2")]
     pub kind: i32,
-    /// Who may hold the name at the same time.
+    /// Sharing mode of the name.
     #[prost(enumeration = "NameMode", tag = "3")]
     pub mode: i32,
     /// Public id of the session that holds the name.
@@ -5797,7 +5797,7 @@ pub struct GetNameRequest {
     /// Path of the name.
     #[prost(string, tag = "1")]
     pub path: ::prost::alloc::string::String,
-    /// How current the response must be.
+    /// Required consistency of the response.
     #[prost(enumeration = "Consistency", tag = "2")]
     pub consistency: i32,
     /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
@@ -5827,7 +5827,7 @@ pub struct ListNamesRequest {
     /// Path prefix; empty matches all paths.
     #[prost(string, tag = "1")]
     pub prefix: ::prost::alloc::string::String,
-    /// How current the response must be.
+    /// Required consistency of the response.
     #[prost(enumeration = "Consistency", tag = "2")]
     pub consistency: i32,
     /// Maximum number of bindings in a page: 1 to 1,000. 0 means 100.
@@ -5982,7 +5982,7 @@ impl NameKind {
         }
     }
 }
-/// Who may hold a name at the same time.
+/// Sharing mode of a name, which limits its concurrent holders.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum NameMode {
@@ -6019,7 +6019,7 @@ impl NameMode {
         }
     }
 }
-/// How current a response must be.
+/// Consistency level of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum Consistency {
@@ -6961,7 +6961,7 @@ pub struct ListVotersResponse {
     /// Voters, sorted by name.
     #[prost(message, repeated, tag = "2")]
     pub voters: ::prost::alloc::vec::Vec<Voter>,
-    /// How the voters are chosen.
+    /// Method of choosing the voters.
     #[prost(enumeration = "VoterMode", tag = "3")]
     pub mode: i32,
     /// With VOTER_MODE_AUTO: maximum number of voters.
@@ -6978,7 +6978,7 @@ pub struct ListVotersResponse {
 /// Request message for SetVoters.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SetVotersRequest {
-    /// How to choose voters from now on.
+    /// New method of choosing voters.
     #[prost(enumeration = "VoterMode", tag = "1")]
     pub mode: i32,
     /// With VOTER_MODE_AUTO: maximum number of voters: 1, 3, 5 or 7. 0 means 5.
@@ -7109,7 +7109,7 @@ impl QuorumReason {
         }
     }
 }
-/// How voters are chosen.
+/// Method of choosing voters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum VoterMode {
@@ -7941,7 +7941,7 @@ pub struct Service {
     /// Where the service runs.
     #[prost(message, optional, tag = "10")]
     pub placement: ::core::option::Option<Placement>,
-    /// What the service does when its node has lost quorum.
+    /// Behaviour of the service when its node has lost quorum.
     #[prost(enumeration = "WithoutQuorum", tag = "11")]
     pub without_quorum: i32,
     /// Time for which an instance continues to run without quorum, in case quorum returns; 500 ms if unset. `grace` and
@@ -7952,7 +7952,7 @@ pub struct Service {
     /// Time that an instance has to end after it lost the right to run, before it is killed; 500 ms if unset.
     #[prost(message, optional, tag = "13")]
     pub loss_timeout: ::core::option::Option<::prost_types::Duration>,
-    /// What the service does while the members agree on a new view.
+    /// Behaviour of the service while the members agree on a new view.
     #[prost(enumeration = "InTransition", tag = "14")]
     pub in_transition: i32,
     /// Signal for IN_TRANSITION_SIGNAL, such as "SIGHUP", which is the default.
@@ -7974,17 +7974,17 @@ pub struct Service {
     /// Signal that asks the service to end, such as "SIGTERM", which is the default.
     #[prost(string, tag = "20")]
     pub stop_signal: ::prost::alloc::string::String,
-    /// What happens when an instance fails.
+    /// Restart policy for an instance that fails.
     #[prost(message, optional, tag = "21")]
     pub restart: ::core::option::Option<RestartPolicy>,
-    /// How much output is kept.
+    /// Limits on the output that is kept.
     #[prost(message, optional, tag = "22")]
     pub log: ::core::option::Option<LogLimits>,
     /// Time for which an instance continues to run after its agent was killed, so that the restarted agent can take it
     /// over; 0 if unset. Only allowed with WITHOUT_QUORUM_CARRY_ON.
     #[prost(message, optional, tag = "23")]
     pub outlive_agent: ::core::option::Option<::prost_types::Duration>,
-    /// What happens to an instance when its node is lost.
+    /// Failover policy for an instance whose node is lost.
     #[prost(enumeration = "Failover", tag = "24")]
     pub failover: i32,
     /// Name of a ticket, a service with `site_group` in the cluster of clusters to which this cluster belongs. The service runs
@@ -8018,13 +8018,13 @@ pub struct Service {
     /// `fencing`.
     #[prost(bool, optional, tag = "32")]
     pub probe: ::core::option::Option<bool>,
-    /// How the service is run; required.
+    /// Kind of service, which determines how it is run; required.
     #[prost(oneof = "service::Kind", tags = "3, 4, 5, 6, 25")]
     pub kind: ::core::option::Option<service::Kind>,
 }
 /// Nested message and enum types in `Service`.
 pub mod service {
-    /// How the service is run; required.
+    /// Kind of service, which determines how it is run; required.
     #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Kind {
         /// A program that runs until it is stopped.
@@ -8157,7 +8157,7 @@ pub mod placement {
 /// One instance on every member that meets the conditions.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct EveryMember {}
-/// How to find out whether a service is ready.
+/// Check that determines whether a service is ready.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Readiness {
     /// Time between two checks: 10 ms to 1 min; 100 ms if unset.
@@ -8245,7 +8245,7 @@ pub struct HealthCheck {
     #[prost(uint32, tag = "3")]
     pub failures: u32,
 }
-/// What happens when an instance fails.
+/// Restart policy for an instance that fails.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RestartPolicy {
     /// Number of restarts on the same node: 0 to 1,000; 3 if unset. After that, the instance moves to a node where it has
@@ -8263,7 +8263,7 @@ pub struct RestartPolicy {
     #[prost(message, optional, tag = "4")]
     pub pause_max: ::core::option::Option<::prost_types::Duration>,
 }
-/// How much output of a service is kept.
+/// Limits on the output that is kept for a service.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LogLimits {
     /// Maximum size of a log file in bytes. 0 means 1 MiB.
@@ -8608,7 +8608,7 @@ pub struct Recovery {
     /// Services that cannot run, because a service that they require does not run.
     #[prost(message, repeated, tag = "11")]
     pub blocked: ::prost::alloc::vec::Vec<BlockedService>,
-    /// What the current stage waits for: at most 1 MiB of it.
+    /// Items that the current stage waits for: at most 1 MiB of them.
     #[prost(message, repeated, tag = "12")]
     pub waits: ::prost::alloc::vec::Vec<RecoveryWait>,
     /// Names of the services that do not run here because another site has their ticket, or none.
@@ -8668,7 +8668,7 @@ pub struct ParticipantStatus {
     /// Level of the program.
     #[prost(uint32, tag = "2")]
     pub level: u32,
-    /// Last phase that the program was told to do.
+    /// Last phase that the program was instructed to perform.
     #[prost(enumeration = "Phase", tag = "3")]
     pub phase: i32,
     /// True if the program has confirmed this phase.
@@ -9001,7 +9001,7 @@ pub struct Participant {
     /// Maximum time for each phase: 100 ms to 1 h; 30 s if unset. More than 30 s needs the right `operate`.
     #[prost(message, optional, tag = "4")]
     pub deadline: ::core::option::Option<::prost_types::Duration>,
-    /// What happens if the program misses this deadline.
+    /// Policy that applies if the program misses this deadline.
     #[prost(enumeration = "LatePolicy", tag = "5")]
     pub late: i32,
 }
@@ -9059,7 +9059,7 @@ pub struct Isolated {
     #[prost(enumeration = "Phase", tag = "1")]
     pub phase: i32,
 }
-/// What a service does when its node has lost quorum.
+/// Behaviour of a service when its node has lost quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum WithoutQuorum {
@@ -9097,7 +9097,7 @@ impl WithoutQuorum {
         }
     }
 }
-/// What happens to an instance when its node is lost.
+/// Failover policy for an instance whose node is lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum Failover {
@@ -9164,7 +9164,7 @@ impl Fencing {
         }
     }
 }
-/// What a service does while the members agree on a new view.
+/// Behaviour of a service while the members agree on a new view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum InTransition {
@@ -9287,7 +9287,7 @@ pub enum RecoveryStage {
     Prepare = 1,
     /// Services start and participants recover, level by level.
     Level = 2,
-    /// Participants are told to continue.
+    /// Participants are instructed to continue.
     Resume = 3,
     /// Everything has recovered.
     Recovered = 4,
@@ -9412,7 +9412,7 @@ impl OutputStream {
         }
     }
 }
-/// What a participant has to do. It confirms each phase when the phase is done.
+/// Step of recovery that a participant must perform. The participant confirms each phase when the phase is done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum Phase {
@@ -9449,7 +9449,7 @@ impl Phase {
         }
     }
 }
-/// What happens if a participant misses its deadline.
+/// Policy for a participant that misses its deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum LatePolicy {
@@ -11975,7 +11975,7 @@ pub struct ListHistoryResponse {
 /// A change of access rules, or an action of an operator.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HistoryAction {
-    /// What was done. It may name paths, so it is empty for a caller from whom a space is hidden.
+    /// Description of the action. It may name paths, so it is empty for a caller from whom a space is hidden.
     #[prost(string, tag = "1")]
     pub text: ::prost::alloc::string::String,
 }
@@ -12805,7 +12805,7 @@ pub struct GetValueRequest {
     /// Path of the value.
     #[prost(string, tag = "1")]
     pub path: ::prost::alloc::string::String,
-    /// How current the response must be.
+    /// Required consistency of the response.
     #[prost(enumeration = "Consistency", tag = "2")]
     pub consistency: i32,
     /// Revision at which to read; 0 for the current one. `header.revision` confirms it: agents before 0.4.0 ignore this field.
@@ -12936,7 +12936,7 @@ pub struct ListValuesRequest {
     /// Path prefix; empty matches all paths.
     #[prost(string, tag = "1")]
     pub prefix: ::prost::alloc::string::String,
-    /// How current the response must be.
+    /// Required consistency of the response.
     #[prost(enumeration = "Consistency", tag = "2")]
     pub consistency: i32,
     /// True to leave out the content of the values.
@@ -13111,7 +13111,7 @@ pub struct CountValuesRequest {
     /// First path after the range; empty for no upper bound. It narrows `prefix`.
     #[prost(string, tag = "3")]
     pub end_path: ::prost::alloc::string::String,
-    /// How current the response must be.
+    /// Required consistency of the response.
     #[prost(enumeration = "Consistency", tag = "4")]
     pub consistency: i32,
     /// Revision at which to count; 0 for the current one.
@@ -14503,7 +14503,7 @@ pub struct LockClaim {
     /// Path of the lock.
     #[prost(string, tag = "1")]
     pub path: ::prost::alloc::string::String,
-    /// Who may hold the lock at the same time; exclusive if unset.
+    /// Sharing mode of the lock; exclusive if unset.
     #[prost(enumeration = "NameMode", tag = "2")]
     pub mode: i32,
     /// With NAME_MODE_COUNTED: maximum number of holders, 1 or more. All sessions that acquire the lock must give the same
@@ -14666,7 +14666,7 @@ pub struct GetLockRequest {
     /// Path of the lock.
     #[prost(string, tag = "1")]
     pub path: ::prost::alloc::string::String,
-    /// How current the response must be.
+    /// Required consistency of the response.
     #[prost(enumeration = "Consistency", tag = "2")]
     pub consistency: i32,
     /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
@@ -15384,7 +15384,7 @@ pub struct GetLeaderRequest {
     /// Path of the election.
     #[prost(string, tag = "1")]
     pub path: ::prost::alloc::string::String,
-    /// How current the response must be.
+    /// Required consistency of the response.
     #[prost(enumeration = "Consistency", tag = "2")]
     pub consistency: i32,
     /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
@@ -16097,8 +16097,9 @@ pub mod election_service_server {
 /// One call.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct StreamCallsRequest {
-    /// How long the client waits for the response, from when the agent reads this request. As with the deadline of a call, the
-    /// agent reports what it waits for shortly before that time; DEADLINE_EXCEEDED follows otherwise. No limit if unset.
+    /// Client's timeout for the response, counted from when the agent reads this request. As with the deadline of a call,
+    /// the agent reports what it waits for shortly before that time; DEADLINE_EXCEEDED follows otherwise. No limit if
+    /// unset.
     #[prost(message, optional, tag = "1")]
     pub timeout: ::core::option::Option<::prost_types::Duration>,
     /// True to execute this call as with the metadata `quorate-require-quorum: true`.
@@ -16525,7 +16526,7 @@ pub struct InviteNodeRequest {
     /// Name of the new node.
     #[prost(string, tag = "1")]
     pub node_name: ::prost::alloc::string::String,
-    /// How long the invitation is valid: 1 s to 1 h. Default: 1 h.
+    /// Lifetime of the invitation: 1 s to 1 h. Default: 1 h.
     #[prost(message, optional, tag = "2")]
     pub ttl: ::core::option::Option<::prost_types::Duration>,
 }
@@ -17178,12 +17179,12 @@ pub struct Site {
     /// Whether this is the answering agent's own site.
     #[prost(bool, tag = "3")]
     pub is_self: bool,
-    /// What the site reported last. Unset if nothing is known: the last report of a lost site is kept for 30 s.
+    /// Latest report of the site. Unset if nothing is known: the last report of a lost site is kept for 30 s.
     #[prost(message, optional, tag = "4")]
     pub report: ::core::option::Option<SiteReport>,
 }
-/// What a site reports about itself. It reports within 2 s of a change. While nothing changes it reports every 10 s,
-/// and 10 s less often for each further ten sites.
+/// Status report of a site. A site reports within 2 s of a change. While nothing changes it reports every 10 s, and 10 s
+/// less often for each further ten sites.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SiteReport {
     /// When the site made the report, by its own clock.
@@ -17208,8 +17209,8 @@ pub struct SiteReport {
     /// no quorum.
     #[prost(string, repeated, tag = "7")]
     pub tickets: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// What is wrong in the site, in plain words: missing voters, services that are not ready, and problems of the agent
-    /// that represents it. At most 8 texts.
+    /// Human-readable problems of the site: missing voters, services that are not ready, and problems of the agent that
+    /// represents it. At most 8 texts.
     #[prost(string, repeated, tag = "8")]
     pub problems: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
@@ -17837,8 +17838,8 @@ pub struct Agent {
     /// Highest version of the peer protocol that the agent supports.
     #[prost(uint32, tag = "15")]
     pub max_protocol_version: u32,
-    /// How unreliable the agent considers its own timers, because they run late: 0 (reliable) to 8. The agent multiplies
-    /// its time limits for peers by this value plus one.
+    /// Unreliability of the agent's own timers, judged by how late they run: 0 (reliable) to 8. The agent multiplies its
+    /// time limits for peers by this value plus one.
     #[prost(uint32, tag = "16")]
     pub self_distrust: u32,
     /// Current problems of this agent that need an operator; empty if there are none.

@@ -25,7 +25,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// How strictly agents apply the rules.
+// Strictness with which agents apply the rules.
 type AccessMode int32
 
 const (
@@ -84,7 +84,7 @@ func (AccessMode) EnumDescriptor() ([]byte, []int) {
 	return file_quorate_v1_access_proto_rawDescGZIP(), []int{0}
 }
 
-// What an account may do in a space.
+// Access of an account to a space.
 type SpaceAccess int32
 
 const (
@@ -280,7 +280,7 @@ func (x *Account) GetLimits() *AccountLimits {
 	return nil
 }
 
-// How much one account may use. 0 means no limit.
+// Resource limits of one account. 0 means no limit.
 type AccountLimits struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Sessions in the cluster.
@@ -381,7 +381,7 @@ type Space struct {
 	Owner string `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
 	// A group whose accounts may use the space; empty for none.
 	Group string `protobuf:"bytes,3,opt,name=group,proto3" json:"group,omitempty"`
-	// What other accounts may do.
+	// Access that other accounts have.
 	Others        SpaceAccess `protobuf:"varint,4,opt,name=others,proto3,enum=quorate.v1.SpaceAccess" json:"others,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1246,7 +1246,7 @@ type CreateAccessKeyRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// An account of the rules.
 	Account string `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	// How long the key is valid: 1 s to 3,660 days; unset means 90 days.
+	// Lifetime of the key: 1 s to 3,660 days; unset means 90 days.
 	Ttl           *durationpb.Duration `protobuf:"bytes,2,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1365,7 +1365,7 @@ type CreateCertificateRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// An account of the rules.
 	Account string `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	// How long the certificate is valid: 1 s to 3,660 days; unset means 90 days.
+	// Lifetime of the certificate: 1 s to 3,660 days; unset means 90 days.
 	Ttl *durationpb.Duration `protobuf:"bytes,2,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// Signing request (PKCS #10, PEM) with an ECDSA P-256 key and SHA-256. Only its key is used.
 	SigningRequest string `protobuf:"bytes,3,opt,name=signing_request,json=signingRequest,proto3" json:"signing_request,omitempty"`
@@ -1834,7 +1834,7 @@ type RefusedCalls struct {
 	Caller *Caller `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
 	// The method, such as "LockService/AcquireLock".
 	Method string `protobuf:"bytes,2,opt,name=method,proto3" json:"method,omitempty"`
-	// What the caller lacks, such as "the right use".
+	// Permission that the caller lacks, such as "the right use".
 	Lacks string `protobuf:"bytes,3,opt,name=lacks,proto3" json:"lacks,omitempty"`
 	// The number of calls.
 	Count uint64 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`

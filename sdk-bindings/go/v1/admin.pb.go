@@ -532,8 +532,8 @@ type Agent struct {
 	MinProtocolVersion uint32 `protobuf:"varint,14,opt,name=min_protocol_version,json=minProtocolVersion,proto3" json:"min_protocol_version,omitempty"`
 	// Highest version of the peer protocol that the agent supports.
 	MaxProtocolVersion uint32 `protobuf:"varint,15,opt,name=max_protocol_version,json=maxProtocolVersion,proto3" json:"max_protocol_version,omitempty"`
-	// How unreliable the agent considers its own timers, because they run late: 0 (reliable) to 8. The agent multiplies
-	// its time limits for peers by this value plus one.
+	// Unreliability of the agent's own timers, judged by how late they run: 0 (reliable) to 8. The agent multiplies its
+	// time limits for peers by this value plus one.
 	SelfDistrust uint32 `protobuf:"varint,16,opt,name=self_distrust,json=selfDistrust,proto3" json:"self_distrust,omitempty"`
 	// Current problems of this agent that need an operator; empty if there are none.
 	Problems      []*AgentProblem `protobuf:"bytes,17,rep,name=problems,proto3" json:"problems,omitempty"`

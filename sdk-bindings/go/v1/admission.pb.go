@@ -28,7 +28,7 @@ type InviteNodeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the new node.
 	NodeName string `protobuf:"bytes,1,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
-	// How long the invitation is valid: 1 s to 1 h. Default: 1 h.
+	// Lifetime of the invitation: 1 s to 1 h. Default: 1 h.
 	Ttl           *durationpb.Duration `protobuf:"bytes,2,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -24,7 +24,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// What happens if a participant leaves before all have arrived.
+// Policy for a participant that leaves before all have arrived.
 type DeparturePolicy int32
 
 const (
@@ -94,7 +94,7 @@ type BarrierPlan struct {
 	Parties isBarrierPlan_Parties `protobuf_oneof:"parties"`
 	// True if the participants also wait for each other when they leave.
 	IsDouble bool `protobuf:"varint,4,opt,name=is_double,json=isDouble,proto3" json:"is_double,omitempty"`
-	// What happens if a participant leaves before all have arrived.
+	// Policy for a participant that leaves before all have arrived.
 	Departure DeparturePolicy `protobuf:"varint,5,opt,name=departure,proto3,enum=quorate.v1.DeparturePolicy" json:"departure,omitempty"`
 	// Maximum duration of a generation, from the first arrival to the last; unlimited if unset.
 	Deadline *durationpb.Duration `protobuf:"bytes,6,opt,name=deadline,proto3" json:"deadline,omitempty"`

@@ -27,8 +27,9 @@ const (
 // One call.
 type StreamCallsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How long the client waits for the response, from when the agent reads this request. As with the deadline of a call, the
-	// agent reports what it waits for shortly before that time; DEADLINE_EXCEEDED follows otherwise. No limit if unset.
+	// Client's timeout for the response, counted from when the agent reads this request. As with the deadline of a call,
+	// the agent reports what it waits for shortly before that time; DEADLINE_EXCEEDED follows otherwise. No limit if
+	// unset.
 	Timeout *durationpb.Duration `protobuf:"bytes,1,opt,name=timeout,proto3" json:"timeout,omitempty"`
 	// The method and its request.
 	//

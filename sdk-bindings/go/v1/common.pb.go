@@ -86,7 +86,7 @@ func (ViewState) EnumDescriptor() ([]byte, []int) {
 	return file_quorate_v1_common_proto_rawDescGZIP(), []int{0}
 }
 
-// What happened to a node.
+// Kind of change to a node.
 type CauseKind int32
 
 const (
@@ -173,7 +173,7 @@ const (
 	NodeState_NODE_STATE_MEMBER NodeState = 1
 	// The node is known but not in that view. It is joining, or too few members can reach it.
 	NodeState_NODE_STATE_OUTSIDER NodeState = 2
-	// The node is leaving the cluster on request.
+	// The node is leaving the cluster on request, or has left it.
 	NodeState_NODE_STATE_LEAVING NodeState = 3
 	// An operator evicted the node. The members refuse it until it is readmitted.
 	NodeState_NODE_STATE_EVICTED NodeState = 4
@@ -748,7 +748,7 @@ func (x *Transition) GetAttempts() uint32 {
 // The reason why a node joined or left a view.
 type Cause struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What happened to the node.
+	// Kind of change to the node.
 	Kind CauseKind `protobuf:"varint,1,opt,name=kind,proto3,enum=quorate.v1.CauseKind" json:"kind,omitempty"`
 	// Name of the affected node.
 	NodeName string `protobuf:"bytes,2,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
@@ -818,7 +818,7 @@ func (x *Cause) GetText() string {
 	return ""
 }
 
-// What one node observed about another node on one channel.
+// One node's observation of another node on one channel.
 type Observation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the observing node.
@@ -1322,7 +1322,7 @@ func (x *Channel) GetLastFailure() string {
 	return ""
 }
 
-// Who made a call.
+// Identity and origin of a caller.
 type Caller struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Its account; "anonymous" if it has none.

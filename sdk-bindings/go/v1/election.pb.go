@@ -395,7 +395,7 @@ type GetLeaderRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Path of the election.
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
-	// How current the response must be.
+	// Required consistency of the response.
 	Consistency Consistency `protobuf:"varint,2,opt,name=consistency,proto3,enum=quorate.v1.Consistency" json:"consistency,omitempty"`
 	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
 	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`

@@ -2420,7 +2420,7 @@ func (x *ListHistoryResponse) GetHistoryDropped() bool {
 // A change of access rules, or an action of an operator.
 type HistoryAction struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What was done. It may name paths, so it is empty for a caller from whom a space is hidden.
+	// Description of the action. It may name paths, so it is empty for a caller from whom a space is hidden.
 	Text          string `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -404,7 +404,7 @@ type Site struct {
 	State NodeState `protobuf:"varint,2,opt,name=state,proto3,enum=quorate.v1.NodeState" json:"state,omitempty"`
 	// Whether this is the answering agent's own site.
 	IsSelf bool `protobuf:"varint,3,opt,name=is_self,json=isSelf,proto3" json:"is_self,omitempty"`
-	// What the site reported last. Unset if nothing is known: the last report of a lost site is kept for 30 s.
+	// Latest report of the site. Unset if nothing is known: the last report of a lost site is kept for 30 s.
 	Report        *SiteReport `protobuf:"bytes,4,opt,name=report,proto3" json:"report,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -468,8 +468,8 @@ func (x *Site) GetReport() *SiteReport {
 	return nil
 }
 
-// What a site reports about itself. It reports within 2 s of a change. While nothing changes it reports every 10 s,
-// and 10 s less often for each further ten sites.
+// Status report of a site. A site reports within 2 s of a change. While nothing changes it reports every 10 s, and 10 s
+// less often for each further ten sites.
 type SiteReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// When the site made the report, by its own clock.
@@ -487,8 +487,8 @@ type SiteReport struct {
 	// Tickets whose services run in the site, at most 20. Empty for a site that is no member, and while the answering site has
 	// no quorum.
 	Tickets []string `protobuf:"bytes,7,rep,name=tickets,proto3" json:"tickets,omitempty"`
-	// What is wrong in the site, in plain words: missing voters, services that are not ready, and problems of the agent
-	// that represents it. At most 8 texts.
+	// Human-readable problems of the site: missing voters, services that are not ready, and problems of the agent that
+	// represents it. At most 8 texts.
 	Problems      []string `protobuf:"bytes,8,rep,name=problems,proto3" json:"problems,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -29,7 +29,7 @@ type LockClaim struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Path of the lock.
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
-	// Who may hold the lock at the same time; exclusive if unset.
+	// Sharing mode of the lock; exclusive if unset.
 	Mode NameMode `protobuf:"varint,2,opt,name=mode,proto3,enum=quorate.v1.NameMode" json:"mode,omitempty"`
 	// With NAME_MODE_COUNTED: maximum number of holders, 1 or more. All sessions that acquire the lock must give the same
 	// number.
@@ -803,7 +803,7 @@ type GetLockRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Path of the lock.
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
-	// How current the response must be.
+	// Required consistency of the response.
 	Consistency Consistency `protobuf:"varint,2,opt,name=consistency,proto3,enum=quorate.v1.Consistency" json:"consistency,omitempty"`
 	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
 	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`

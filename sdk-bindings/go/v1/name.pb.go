@@ -81,7 +81,7 @@ func (NameKind) EnumDescriptor() ([]byte, []int) {
 	return file_quorate_v1_name_proto_rawDescGZIP(), []int{0}
 }
 
-// Who may hold a name at the same time.
+// Sharing mode of a name, which limits its concurrent holders.
 type NameMode int32
 
 const (
@@ -138,7 +138,7 @@ func (NameMode) EnumDescriptor() ([]byte, []int) {
 	return file_quorate_v1_name_proto_rawDescGZIP(), []int{1}
 }
 
-// How current a response must be.
+// Consistency level of a read.
 type Consistency int32
 
 const (
@@ -317,7 +317,7 @@ type Binding struct {
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	// Use of the name.
 	Kind NameKind `protobuf:"varint,2,opt,name=kind,proto3,enum=quorate.v1.NameKind" json:"kind,omitempty"`
-	// Who may hold the name at the same time.
+	// Sharing mode of the name.
 	Mode NameMode `protobuf:"varint,3,opt,name=mode,proto3,enum=quorate.v1.NameMode" json:"mode,omitempty"`
 	// Public id of the session that holds the name.
 	SessionId string `protobuf:"bytes,4,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
@@ -699,7 +699,7 @@ type GetNameRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Path of the name.
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
-	// How current the response must be.
+	// Required consistency of the response.
 	Consistency Consistency `protobuf:"varint,2,opt,name=consistency,proto3,enum=quorate.v1.Consistency" json:"consistency,omitempty"`
 	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
 	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
@@ -837,7 +837,7 @@ type ListNamesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Path prefix; empty matches all paths.
 	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// How current the response must be.
+	// Required consistency of the response.
 	Consistency Consistency `protobuf:"varint,2,opt,name=consistency,proto3,enum=quorate.v1.Consistency" json:"consistency,omitempty"`
 	// Maximum number of bindings in a page: 1 to 1,000. 0 means 100.
 	PageSize uint32 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`

@@ -88,7 +88,7 @@ func (QuorumReason) EnumDescriptor() ([]byte, []int) {
 	return file_quorate_v1_quorum_proto_rawDescGZIP(), []int{0}
 }
 
-// How voters are chosen.
+// Method of choosing voters.
 type VoterMode int32
 
 const (
@@ -622,7 +622,7 @@ type ListVotersResponse struct {
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// Voters, sorted by name.
 	Voters []*Voter `protobuf:"bytes,2,rep,name=voters,proto3" json:"voters,omitempty"`
-	// How the voters are chosen.
+	// Method of choosing the voters.
 	Mode VoterMode `protobuf:"varint,3,opt,name=mode,proto3,enum=quorate.v1.VoterMode" json:"mode,omitempty"`
 	// With VOTER_MODE_AUTO: maximum number of voters.
 	Most uint32 `protobuf:"varint,4,opt,name=most,proto3" json:"most,omitempty"`
@@ -710,7 +710,7 @@ func (x *ListVotersResponse) GetCopyNames() []string {
 // Request message for SetVoters.
 type SetVotersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How to choose voters from now on.
+	// New method of choosing voters.
 	Mode VoterMode `protobuf:"varint,1,opt,name=mode,proto3,enum=quorate.v1.VoterMode" json:"mode,omitempty"`
 	// With VOTER_MODE_AUTO: maximum number of voters: 1, 3, 5 or 7. 0 means 5.
 	Most uint32 `protobuf:"varint,2,opt,name=most,proto3" json:"most,omitempty"`

@@ -25,7 +25,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// What a service does when its node has lost quorum.
+// Behaviour of a service when its node has lost quorum.
 type WithoutQuorum int32
 
 const (
@@ -83,7 +83,7 @@ func (WithoutQuorum) EnumDescriptor() ([]byte, []int) {
 	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{0}
 }
 
-// What happens to an instance when its node is lost.
+// Failover policy for an instance whose node is lost.
 type Failover int32
 
 const (
@@ -190,7 +190,7 @@ func (Fencing) EnumDescriptor() ([]byte, []int) {
 	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{2}
 }
 
-// What a service does while the members agree on a new view.
+// Behaviour of a service while the members agree on a new view.
 type InTransition int32
 
 const (
@@ -373,7 +373,7 @@ const (
 	RecoveryStage_RECOVERY_STAGE_PREPARE RecoveryStage = 1
 	// Services start and participants recover, level by level.
 	RecoveryStage_RECOVERY_STAGE_LEVEL RecoveryStage = 2
-	// Participants are told to continue.
+	// Participants are instructed to continue.
 	RecoveryStage_RECOVERY_STAGE_RESUME RecoveryStage = 3
 	// Everything has recovered.
 	RecoveryStage_RECOVERY_STAGE_RECOVERED RecoveryStage = 4
@@ -558,7 +558,7 @@ func (OutputStream) EnumDescriptor() ([]byte, []int) {
 	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{8}
 }
 
-// What a participant has to do. It confirms each phase when the phase is done.
+// Step of recovery that a participant must perform. The participant confirms each phase when the phase is done.
 type Phase int32
 
 const (
@@ -615,7 +615,7 @@ func (Phase) EnumDescriptor() ([]byte, []int) {
 	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{9}
 }
 
-// What happens if a participant misses its deadline.
+// Policy for a participant that misses its deadline.
 type LatePolicy int32
 
 const (
@@ -676,7 +676,7 @@ type Service struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Human-readable description: at most 256 bytes.
 	Description string `protobuf:"bytes,2,opt,name=description,proto3" json:"description,omitempty"`
-	// How the service is run; required.
+	// Kind of service, which determines how it is run; required.
 	//
 	// Types that are valid to be assigned to Kind:
 	//
@@ -697,7 +697,7 @@ type Service struct {
 	Level uint32 `protobuf:"varint,9,opt,name=level,proto3" json:"level,omitempty"`
 	// Where the service runs.
 	Placement *Placement `protobuf:"bytes,10,opt,name=placement,proto3" json:"placement,omitempty"`
-	// What the service does when its node has lost quorum.
+	// Behaviour of the service when its node has lost quorum.
 	WithoutQuorum WithoutQuorum `protobuf:"varint,11,opt,name=without_quorum,json=withoutQuorum,proto3,enum=quorate.v1.WithoutQuorum" json:"without_quorum,omitempty"`
 	// Time for which an instance continues to run without quorum, in case quorum returns; 500 ms if unset. `grace` and
 	// `loss_timeout` together may be at most 1 h, or 4 s with `ticket`: another node waits that long before it starts the
@@ -705,7 +705,7 @@ type Service struct {
 	Grace *durationpb.Duration `protobuf:"bytes,12,opt,name=grace,proto3" json:"grace,omitempty"`
 	// Time that an instance has to end after it lost the right to run, before it is killed; 500 ms if unset.
 	LossTimeout *durationpb.Duration `protobuf:"bytes,13,opt,name=loss_timeout,json=lossTimeout,proto3" json:"loss_timeout,omitempty"`
-	// What the service does while the members agree on a new view.
+	// Behaviour of the service while the members agree on a new view.
 	InTransition InTransition `protobuf:"varint,14,opt,name=in_transition,json=inTransition,proto3,enum=quorate.v1.InTransition" json:"in_transition,omitempty"`
 	// Signal for IN_TRANSITION_SIGNAL, such as "SIGHUP", which is the default.
 	TransitionSignal string `protobuf:"bytes,15,opt,name=transition_signal,json=transitionSignal,proto3" json:"transition_signal,omitempty"`
@@ -720,14 +720,14 @@ type Service struct {
 	StopTimeout *durationpb.Duration `protobuf:"bytes,19,opt,name=stop_timeout,json=stopTimeout,proto3" json:"stop_timeout,omitempty"`
 	// Signal that asks the service to end, such as "SIGTERM", which is the default.
 	StopSignal string `protobuf:"bytes,20,opt,name=stop_signal,json=stopSignal,proto3" json:"stop_signal,omitempty"`
-	// What happens when an instance fails.
+	// Restart policy for an instance that fails.
 	Restart *RestartPolicy `protobuf:"bytes,21,opt,name=restart,proto3" json:"restart,omitempty"`
-	// How much output is kept.
+	// Limits on the output that is kept.
 	Log *LogLimits `protobuf:"bytes,22,opt,name=log,proto3" json:"log,omitempty"`
 	// Time for which an instance continues to run after its agent was killed, so that the restarted agent can take it
 	// over; 0 if unset. Only allowed with WITHOUT_QUORUM_CARRY_ON.
 	OutliveAgent *durationpb.Duration `protobuf:"bytes,23,opt,name=outlive_agent,json=outliveAgent,proto3" json:"outlive_agent,omitempty"`
-	// What happens to an instance when its node is lost.
+	// Failover policy for an instance whose node is lost.
 	Failover Failover `protobuf:"varint,24,opt,name=failover,proto3,enum=quorate.v1.Failover" json:"failover,omitempty"`
 	// Name of a ticket, a service with `site_group` in the cluster of clusters to which this cluster belongs. The service runs
 	// only while this cluster has the ticket, and is stopped without it, also in maintenance. Empty for none.
@@ -1503,7 +1503,7 @@ func (*EveryMember) Descriptor() ([]byte, []int) {
 	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{6}
 }
 
-// How to find out whether a service is ready.
+// Check that determines whether a service is ready.
 type Readiness struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Source of the readiness.
@@ -1934,7 +1934,7 @@ func (x *HealthCheck) GetFailures() uint32 {
 	return 0
 }
 
-// What happens when an instance fails.
+// Restart policy for an instance that fails.
 type RestartPolicy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Number of restarts on the same node: 0 to 1,000; 3 if unset. After that, the instance moves to a node where it has
@@ -2009,7 +2009,7 @@ func (x *RestartPolicy) GetPauseMax() *durationpb.Duration {
 	return nil
 }
 
-// How much output of a service is kept.
+// Limits on the output that is kept for a service.
 type LogLimits struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Maximum size of a log file in bytes. 0 means 1 MiB.
@@ -3512,7 +3512,7 @@ type Recovery struct {
 	Unplaced []*UnplacedInstance `protobuf:"bytes,10,rep,name=unplaced,proto3" json:"unplaced,omitempty"`
 	// Services that cannot run, because a service that they require does not run.
 	Blocked []*BlockedService `protobuf:"bytes,11,rep,name=blocked,proto3" json:"blocked,omitempty"`
-	// What the current stage waits for: at most 1 MiB of it.
+	// Items that the current stage waits for: at most 1 MiB of them.
 	Waits []*RecoveryWait `protobuf:"bytes,12,rep,name=waits,proto3" json:"waits,omitempty"`
 	// Names of the services that do not run here because another site has their ticket, or none.
 	Standby []string `protobuf:"bytes,13,rep,name=standby,proto3" json:"standby,omitempty"`
@@ -3830,7 +3830,7 @@ type ParticipantStatus struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Level of the program.
 	Level uint32 `protobuf:"varint,2,opt,name=level,proto3" json:"level,omitempty"`
-	// Last phase that the program was told to do.
+	// Last phase that the program was instructed to perform.
 	Phase Phase `protobuf:"varint,3,opt,name=phase,proto3,enum=quorate.v1.Phase" json:"phase,omitempty"`
 	// True if the program has confirmed this phase.
 	Done bool `protobuf:"varint,4,opt,name=done,proto3" json:"done,omitempty"`
@@ -5373,7 +5373,7 @@ type Participant struct {
 	Requires []string `protobuf:"bytes,3,rep,name=requires,proto3" json:"requires,omitempty"`
 	// Maximum time for each phase: 100 ms to 1 h; 30 s if unset. More than 30 s needs the right `operate`.
 	Deadline *durationpb.Duration `protobuf:"bytes,4,opt,name=deadline,proto3" json:"deadline,omitempty"`
-	// What happens if the program misses this deadline.
+	// Policy that applies if the program misses this deadline.
 	Late          LatePolicy `protobuf:"varint,5,opt,name=late,proto3,enum=quorate.v1.LatePolicy" json:"late,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

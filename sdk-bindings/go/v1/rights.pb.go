@@ -24,7 +24,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// What a method requires of its caller. A method that names paths also needs access to their spaces.
+// Right that a method requires of its caller. A method that names paths also needs access to their spaces.
 type Right int32
 
 const (

@@ -467,7 +467,7 @@ type GetValueRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Path of the value.
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
-	// How current the response must be.
+	// Required consistency of the response.
 	Consistency Consistency `protobuf:"varint,2,opt,name=consistency,proto3,enum=quorate.v1.Consistency" json:"consistency,omitempty"`
 	// Revision at which to read; 0 for the current one. `header.revision` confirms it: agents before 0.4.0 ignore this field.
 	Revision uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
@@ -1048,7 +1048,7 @@ type ListValuesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Path prefix; empty matches all paths.
 	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// How current the response must be.
+	// Required consistency of the response.
 	Consistency Consistency `protobuf:"varint,2,opt,name=consistency,proto3,enum=quorate.v1.Consistency" json:"consistency,omitempty"`
 	// True to leave out the content of the values.
 	PathsOnly bool `protobuf:"varint,3,opt,name=paths_only,json=pathsOnly,proto3" json:"paths_only,omitempty"`
@@ -1769,7 +1769,7 @@ type CountValuesRequest struct {
 	StartPath string `protobuf:"bytes,2,opt,name=start_path,json=startPath,proto3" json:"start_path,omitempty"`
 	// First path after the range; empty for no upper bound. It narrows `prefix`.
 	EndPath string `protobuf:"bytes,3,opt,name=end_path,json=endPath,proto3" json:"end_path,omitempty"`
-	// How current the response must be.
+	// Required consistency of the response.
 	Consistency Consistency `protobuf:"varint,4,opt,name=consistency,proto3,enum=quorate.v1.Consistency" json:"consistency,omitempty"`
 	// Revision at which to count; 0 for the current one.
 	Revision uint64 `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`

@@ -41,7 +41,7 @@ class _AccessModeEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_AccessMode
     """The rules decide."""
 
 class AccessMode(_AccessMode, metaclass=_AccessModeEnumTypeWrapper):
-    """How strictly agents apply the rules."""
+    """Strictness with which agents apply the rules."""
 
 ACCESS_MODE_UNSPECIFIED: AccessMode.ValueType  # 0
 """Never sent."""
@@ -72,7 +72,7 @@ class _SpaceAccessEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_SpaceAcce
     """Read and write."""
 
 class SpaceAccess(_SpaceAccess, metaclass=_SpaceAccessEnumTypeWrapper):
-    """What an account may do in a space."""
+    """Access of an account to a space."""
 
 SPACE_ACCESS_UNSPECIFIED: SpaceAccess.ValueType  # 0
 """The same as SPACE_ACCESS_NOTHING."""
@@ -166,7 +166,7 @@ Global___Account: _TypeAlias = Account  # noqa: Y015
 
 @_typing.final
 class AccountLimits(_message.Message):
-    """How much one account may use. 0 means no limit."""
+    """Resource limits of one account. 0 means no limit."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -225,7 +225,7 @@ class Space(_message.Message):
     group: _builtins.str
     """A group whose accounts may use the space; empty for none."""
     others: Global___SpaceAccess.ValueType
-    """What other accounts may do."""
+    """Access that other accounts have."""
     def __init__(
         self,
         *,
@@ -669,7 +669,7 @@ class CreateAccessKeyRequest(_message.Message):
     """An account of the rules."""
     @_builtins.property
     def ttl(self) -> _duration_pb2.Duration:
-        """How long the key is valid: 1 s to 3,660 days; unset means 90 days."""
+        """Lifetime of the key: 1 s to 3,660 days; unset means 90 days."""
 
     def __init__(
         self,
@@ -734,7 +734,7 @@ class CreateCertificateRequest(_message.Message):
     """Signing request (PKCS #10, PEM) with an ECDSA P-256 key and SHA-256. Only its key is used."""
     @_builtins.property
     def ttl(self) -> _duration_pb2.Duration:
-        """How long the certificate is valid: 1 s to 3,660 days; unset means 90 days."""
+        """Lifetime of the certificate: 1 s to 3,660 days; unset means 90 days."""
 
     def __init__(
         self,
@@ -974,7 +974,7 @@ class RefusedCalls(_message.Message):
     method: _builtins.str
     """The method, such as "LockService/AcquireLock"."""
     lacks: _builtins.str
-    """What the caller lacks, such as "the right use"."""
+    """Permission that the caller lacks, such as "the right use"."""
     count: _builtins.int
     """The number of calls."""
     @_builtins.property

@@ -304,8 +304,8 @@ class Agent(_message.Message):
     max_protocol_version: _builtins.int
     """Highest version of the peer protocol that the agent supports."""
     self_distrust: _builtins.int
-    """How unreliable the agent considers its own timers, because they run late: 0 (reliable) to 8. The agent multiplies
-    its time limits for peers by this value plus one.
+    """Unreliability of the agent's own timers, judged by how late they run: 0 (reliable) to 8. The agent multiplies its
+    time limits for peers by this value plus one.
     """
     @_builtins.property
     def peer_listen_addresses(self) -> _containers.RepeatedCompositeFieldContainer[_common_pb2.NetworkAddress]:

@@ -33,7 +33,7 @@ class InviteNodeRequest(_message.Message):
     """Name of the new node."""
     @_builtins.property
     def ttl(self) -> _duration_pb2.Duration:
-        """How long the invitation is valid: 1 s to 1 h. Default: 1 h."""
+        """Lifetime of the invitation: 1 s to 1 h. Default: 1 h."""
 
     def __init__(
         self,

@@ -38,7 +38,7 @@ class _DeparturePolicyEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_Depar
     """The barrier waits for one participant fewer."""
 
 class DeparturePolicy(_DeparturePolicy, metaclass=_DeparturePolicyEnumTypeWrapper):
-    """What happens if a participant leaves before all have arrived."""
+    """Policy for a participant that leaves before all have arrived."""
 
 DEPARTURE_POLICY_UNSPECIFIED: DeparturePolicy.ValueType  # 0
 """The same as DEPARTURE_POLICY_ABORT."""
@@ -68,7 +68,7 @@ class BarrierPlan(_message.Message):
     is_double: _builtins.bool
     """True if the participants also wait for each other when they leave."""
     departure: Global___DeparturePolicy.ValueType
-    """What happens if a participant leaves before all have arrived."""
+    """Policy for a participant that leaves before all have arrived."""
     stays_open: _builtins.bool
     """True if the barrier stays open after all participants have arrived. Sessions that enter later pass at once, until
     AbortBarrier closes the barrier or a majority of the voters restarts. Not allowed with `is_double`.

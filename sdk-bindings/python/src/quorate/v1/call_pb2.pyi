@@ -42,8 +42,9 @@ class StreamCallsRequest(_message.Message):
     """True to execute this call as with the metadata `quorate-require-quorum: true`."""
     @_builtins.property
     def timeout(self) -> _duration_pb2.Duration:
-        """How long the client waits for the response, from when the agent reads this request. As with the deadline of a call, the
-        agent reports what it waits for shortly before that time; DEADLINE_EXCEEDED follows otherwise. No limit if unset.
+        """Client's timeout for the response, counted from when the agent reads this request. As with the deadline of a call,
+        the agent reports what it waits for shortly before that time; DEADLINE_EXCEEDED follows otherwise. No limit if
+        unset.
         """
 
     @_builtins.property

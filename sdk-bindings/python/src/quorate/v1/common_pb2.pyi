@@ -79,7 +79,7 @@ class _CauseKindEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_CauseKind.V
     """The members are the same. They had to agree on a new view because a transition was interrupted."""
 
 class CauseKind(_CauseKind, metaclass=_CauseKindEnumTypeWrapper):
-    """What happened to a node."""
+    """Kind of change to a node."""
 
 CAUSE_KIND_UNSPECIFIED: CauseKind.ValueType  # 0
 """Never sent."""
@@ -114,7 +114,7 @@ class _NodeStateEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_NodeState.V
     NODE_STATE_OUTSIDER: _NodeState.ValueType  # 2
     """The node is known but not in that view. It is joining, or too few members can reach it."""
     NODE_STATE_LEAVING: _NodeState.ValueType  # 3
-    """The node is leaving the cluster on request."""
+    """The node is leaving the cluster on request, or has left it."""
     NODE_STATE_EVICTED: _NodeState.ValueType  # 4
     """An operator evicted the node. The members refuse it until it is readmitted."""
 
@@ -128,7 +128,7 @@ NODE_STATE_MEMBER: NodeState.ValueType  # 1
 NODE_STATE_OUTSIDER: NodeState.ValueType  # 2
 """The node is known but not in that view. It is joining, or too few members can reach it."""
 NODE_STATE_LEAVING: NodeState.ValueType  # 3
-"""The node is leaving the cluster on request."""
+"""The node is leaving the cluster on request, or has left it."""
 NODE_STATE_EVICTED: NodeState.ValueType  # 4
 """An operator evicted the node. The members refuse it until it is readmitted."""
 Global___NodeState: _TypeAlias = NodeState  # noqa: Y015
@@ -415,7 +415,7 @@ class Cause(_message.Message):
     OBSERVATIONS_FIELD_NUMBER: _builtins.int
     TEXT_FIELD_NUMBER: _builtins.int
     kind: Global___CauseKind.ValueType
-    """What happened to the node."""
+    """Kind of change to the node."""
     node_name: _builtins.str
     """Name of the affected node."""
     text: _builtins.str
@@ -442,7 +442,7 @@ Global___Cause: _TypeAlias = Cause  # noqa: Y015
 
 @_typing.final
 class Observation(_message.Message):
-    """What one node observed about another node on one channel."""
+    """One node's observation of another node on one channel."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -694,7 +694,7 @@ Global___Channel: _TypeAlias = Channel  # noqa: Y015
 
 @_typing.final
 class Caller(_message.Message):
-    """Who made a call."""
+    """Identity and origin of a caller."""
 
     DESCRIPTOR: _descriptor.Descriptor
 

@@ -214,7 +214,7 @@ class GetLeaderRequest(_message.Message):
     path: _builtins.str
     """Path of the election."""
     consistency: _name_pb2.Consistency.ValueType
-    """How current the response must be."""
+    """Required consistency of the response."""
     require_quorum: _builtins.bool
     """True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so."""
     def __init__(

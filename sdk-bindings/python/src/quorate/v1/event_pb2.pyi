@@ -1173,7 +1173,7 @@ class HistoryAction(_message.Message):
 
     TEXT_FIELD_NUMBER: _builtins.int
     text: _builtins.str
-    """What was done. It may name paths, so it is empty for a caller from whom a space is hidden."""
+    """Description of the action. It may name paths, so it is empty for a caller from whom a space is hidden."""
     def __init__(
         self,
         *,

@@ -219,7 +219,7 @@ class Site(_message.Message):
     """Whether this is the answering agent's own site."""
     @_builtins.property
     def report(self) -> Global___SiteReport:
-        """What the site reported last. Unset if nothing is known: the last report of a lost site is kept for 30 s."""
+        """Latest report of the site. Unset if nothing is known: the last report of a lost site is kept for 30 s."""
 
     def __init__(
         self,
@@ -239,8 +239,8 @@ Global___Site: _TypeAlias = Site  # noqa: Y015
 
 @_typing.final
 class SiteReport(_message.Message):
-    """What a site reports about itself. It reports within 2 s of a change. While nothing changes it reports every 10 s,
-    and 10 s less often for each further ten sites.
+    """Status report of a site. A site reports within 2 s of a change. While nothing changes it reports every 10 s, and 10 s
+    less often for each further ten sites.
     """
 
     DESCRIPTOR: _descriptor.Descriptor
@@ -275,8 +275,8 @@ class SiteReport(_message.Message):
 
     @_builtins.property
     def problems(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
-        """What is wrong in the site, in plain words: missing voters, services that are not ready, and problems of the agent
-        that represents it. At most 8 texts.
+        """Human-readable problems of the site: missing voters, services that are not ready, and problems of the agent that
+        represents it. At most 8 texts.
         """
 
     def __init__(

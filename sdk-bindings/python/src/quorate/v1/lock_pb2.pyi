@@ -36,7 +36,7 @@ class LockClaim(_message.Message):
     path: _builtins.str
     """Path of the lock."""
     mode: _name_pb2.NameMode.ValueType
-    """Who may hold the lock at the same time; exclusive if unset."""
+    """Sharing mode of the lock; exclusive if unset."""
     limit: _builtins.int
     """With NAME_MODE_COUNTED: maximum number of holders, 1 or more. All sessions that acquire the lock must give the same
     number.
@@ -415,7 +415,7 @@ class GetLockRequest(_message.Message):
     path: _builtins.str
     """Path of the lock."""
     consistency: _name_pb2.Consistency.ValueType
-    """How current the response must be."""
+    """Required consistency of the response."""
     require_quorum: _builtins.bool
     """True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so."""
     def __init__(

@@ -66,7 +66,7 @@ class _NameModeEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_NameMode.Val
     """A limited number of sessions."""
 
 class NameMode(_NameMode, metaclass=_NameModeEnumTypeWrapper):
-    """Who may hold a name at the same time."""
+    """Sharing mode of a name, which limits its concurrent holders."""
 
 NAME_MODE_UNSPECIFIED: NameMode.ValueType  # 0
 """In requests, the same as NAME_MODE_EXCLUSIVE."""
@@ -94,7 +94,7 @@ class _ConsistencyEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_Consisten
     """
 
 class Consistency(_Consistency, metaclass=_ConsistencyEnumTypeWrapper):
-    """How current a response must be."""
+    """Consistency level of a read."""
 
 CONSISTENCY_UNSPECIFIED: Consistency.ValueType  # 0
 """The same as CONSISTENCY_LOCAL."""
@@ -186,7 +186,7 @@ class Binding(_message.Message):
     kind: Global___NameKind.ValueType
     """Use of the name."""
     mode: Global___NameMode.ValueType
-    """Who may hold the name at the same time."""
+    """Sharing mode of the name."""
     session_id: _builtins.str
     """Public id of the session that holds the name."""
     value: _builtins.bytes
@@ -371,7 +371,7 @@ class GetNameRequest(_message.Message):
     path: _builtins.str
     """Path of the name."""
     consistency: Global___Consistency.ValueType
-    """How current the response must be."""
+    """Required consistency of the response."""
     require_quorum: _builtins.bool
     """True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so."""
     def __init__(
@@ -445,7 +445,7 @@ class ListNamesRequest(_message.Message):
     prefix: _builtins.str
     """Path prefix; empty matches all paths."""
     consistency: Global___Consistency.ValueType
-    """How current the response must be."""
+    """Required consistency of the response."""
     page_size: _builtins.int
     """Maximum number of bindings in a page: 1 to 1,000. 0 means 100."""
     page_token: _builtins.str

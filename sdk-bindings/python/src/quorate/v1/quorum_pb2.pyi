@@ -76,7 +76,7 @@ class _VoterModeEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_VoterMode.V
     """An operator chooses them by name."""
 
 class VoterMode(_VoterMode, metaclass=_VoterModeEnumTypeWrapper):
-    """How voters are chosen."""
+    """Method of choosing voters."""
 
 VOTER_MODE_UNSPECIFIED: VoterMode.ValueType  # 0
 """Never sent."""
@@ -326,7 +326,7 @@ class ListVotersResponse(_message.Message):
     PINNED_NAMES_FIELD_NUMBER: _builtins.int
     COPY_NAMES_FIELD_NUMBER: _builtins.int
     mode: Global___VoterMode.ValueType
-    """How the voters are chosen."""
+    """Method of choosing the voters."""
     most: _builtins.int
     """With VOTER_MODE_AUTO: maximum number of voters."""
     @_builtins.property
@@ -375,7 +375,7 @@ class SetVotersRequest(_message.Message):
     MOST_FIELD_NUMBER: _builtins.int
     PINNED_NAMES_FIELD_NUMBER: _builtins.int
     mode: Global___VoterMode.ValueType
-    """How to choose voters from now on."""
+    """New method of choosing voters."""
     most: _builtins.int
     """With VOTER_MODE_AUTO: maximum number of voters: 1, 3, 5 or 7. 0 means 5."""
     @_builtins.property

@@ -43,7 +43,7 @@ class _WithoutQuorumEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_Without
     """The service continues to run. Only for services with `every_member`."""
 
 class WithoutQuorum(_WithoutQuorum, metaclass=_WithoutQuorumEnumTypeWrapper):
-    """What a service does when its node has lost quorum."""
+    """Behaviour of a service when its node has lost quorum."""
 
 WITHOUT_QUORUM_UNSPECIFIED: WithoutQuorum.ValueType  # 0
 """The same as WITHOUT_QUORUM_STOP."""
@@ -73,7 +73,7 @@ class _FailoverEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_Failover.Val
     """
 
 class Failover(_Failover, metaclass=_FailoverEnumTypeWrapper):
-    """What happens to an instance when its node is lost."""
+    """Failover policy for an instance whose node is lost."""
 
 FAILOVER_UNSPECIFIED: Failover.ValueType  # 0
 """The same as FAILOVER_AUTO."""
@@ -125,7 +125,7 @@ class _InTransitionEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_InTransi
     """The service is stopped at once, and starts again during recovery."""
 
 class InTransition(_InTransition, metaclass=_InTransitionEnumTypeWrapper):
-    """What a service does while the members agree on a new view."""
+    """Behaviour of a service while the members agree on a new view."""
 
 IN_TRANSITION_UNSPECIFIED: InTransition.ValueType  # 0
 """The same as IN_TRANSITION_KEEP."""
@@ -208,7 +208,7 @@ class _RecoveryStageEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_Recover
     RECOVERY_STAGE_LEVEL: _RecoveryStage.ValueType  # 2
     """Services start and participants recover, level by level."""
     RECOVERY_STAGE_RESUME: _RecoveryStage.ValueType  # 3
-    """Participants are told to continue."""
+    """Participants are instructed to continue."""
     RECOVERY_STAGE_RECOVERED: _RecoveryStage.ValueType  # 4
     """Everything has recovered."""
 
@@ -226,7 +226,7 @@ resources.
 RECOVERY_STAGE_LEVEL: RecoveryStage.ValueType  # 2
 """Services start and participants recover, level by level."""
 RECOVERY_STAGE_RESUME: RecoveryStage.ValueType  # 3
-"""Participants are told to continue."""
+"""Participants are instructed to continue."""
 RECOVERY_STAGE_RECOVERED: RecoveryStage.ValueType  # 4
 """Everything has recovered."""
 Global___RecoveryStage: _TypeAlias = RecoveryStage  # noqa: Y015
@@ -323,7 +323,7 @@ class _PhaseEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_Phase.ValueType
     """Continue normal work. Everything has recovered."""
 
 class Phase(_Phase, metaclass=_PhaseEnumTypeWrapper):
-    """What a participant has to do. It confirms each phase when the phase is done."""
+    """Step of recovery that a participant must perform. The participant confirms each phase when the phase is done."""
 
 PHASE_UNSPECIFIED: Phase.ValueType  # 0
 """Unspecified, or a value that is newer than this schema."""
@@ -351,7 +351,7 @@ class _LatePolicyEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_LatePolicy
     """Recovery waits for the participant. Needs the right `operate`."""
 
 class LatePolicy(_LatePolicy, metaclass=_LatePolicyEnumTypeWrapper):
-    """What happens if a participant misses its deadline."""
+    """Policy for a participant that misses its deadline."""
 
 LATE_POLICY_UNSPECIFIED: LatePolicy.ValueType  # 0
 """The same as LATE_POLICY_ISOLATE."""
@@ -431,15 +431,15 @@ class Service(_message.Message):
     on lower levels.
     """
     without_quorum: Global___WithoutQuorum.ValueType
-    """What the service does when its node has lost quorum."""
+    """Behaviour of the service when its node has lost quorum."""
     in_transition: Global___InTransition.ValueType
-    """What the service does while the members agree on a new view."""
+    """Behaviour of the service while the members agree on a new view."""
     transition_signal: _builtins.str
     """Signal for IN_TRANSITION_SIGNAL, such as "SIGHUP", which is the default."""
     stop_signal: _builtins.str
     """Signal that asks the service to end, such as "SIGTERM", which is the default."""
     failover: Global___Failover.ValueType
-    """What happens to an instance when its node is lost."""
+    """Failover policy for an instance whose node is lost."""
     ticket: _builtins.str
     """Name of a ticket, a service with `site_group` in the cluster of clusters to which this cluster belongs. The service runs
     only while this cluster has the ticket, and is stopped without it, also in maintenance. Empty for none.
@@ -525,11 +525,11 @@ class Service(_message.Message):
 
     @_builtins.property
     def restart(self) -> Global___RestartPolicy:
-        """What happens when an instance fails."""
+        """Restart policy for an instance that fails."""
 
     @_builtins.property
     def log(self) -> Global___LogLimits:
-        """How much output is kept."""
+        """Limits on the output that is kept."""
 
     @_builtins.property
     def outlive_agent(self) -> _duration_pb2.Duration:
@@ -880,7 +880,7 @@ Global___EveryMember: _TypeAlias = EveryMember  # noqa: Y015
 
 @_typing.final
 class Readiness(_message.Message):
-    """How to find out whether a service is ready."""
+    """Check that determines whether a service is ready."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -1071,7 +1071,7 @@ Global___HealthCheck: _TypeAlias = HealthCheck  # noqa: Y015
 
 @_typing.final
 class RestartPolicy(_message.Message):
-    """What happens when an instance fails."""
+    """Restart policy for an instance that fails."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -1116,7 +1116,7 @@ Global___RestartPolicy: _TypeAlias = RestartPolicy  # noqa: Y015
 
 @_typing.final
 class LogLimits(_message.Message):
-    """How much output of a service is kept."""
+    """Limits on the output that is kept for a service."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -1867,7 +1867,7 @@ class Recovery(_message.Message):
 
     @_builtins.property
     def waits(self) -> _containers.RepeatedCompositeFieldContainer[Global___RecoveryWait]:
-        """What the current stage waits for: at most 1 MiB of it."""
+        """Items that the current stage waits for: at most 1 MiB of them."""
 
     @_builtins.property
     def standby(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
@@ -2003,7 +2003,7 @@ class ParticipantStatus(_message.Message):
     level: _builtins.int
     """Level of the program."""
     phase: Global___Phase.ValueType
-    """Last phase that the program was told to do."""
+    """Last phase that the program was instructed to perform."""
     done: _builtins.bool
     """True if the program has confirmed this phase."""
     isolated: _builtins.bool
@@ -2758,7 +2758,7 @@ class Participant(_message.Message):
     `requires`.
     """
     late: Global___LatePolicy.ValueType
-    """What happens if the program misses this deadline."""
+    """Policy that applies if the program misses this deadline."""
     @_builtins.property
     def requires(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """Services that must be ready before the program recovers: at most 64."""

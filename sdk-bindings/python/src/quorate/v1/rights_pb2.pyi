@@ -44,7 +44,7 @@ class _RightEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_Right.ValueType
     """The right `root`."""
 
 class Right(_Right, metaclass=_RightEnumTypeWrapper):
-    """What a method requires of its caller. A method that names paths also needs access to their spaces."""
+    """Right that a method requires of its caller. A method that names paths also needs access to their spaces."""
 
 RIGHT_UNSPECIFIED: Right.ValueType  # 0
 """Never used."""

@@ -220,7 +220,7 @@ class GetValueRequest(_message.Message):
     path: _builtins.str
     """Path of the value."""
     consistency: _name_pb2.Consistency.ValueType
-    """How current the response must be."""
+    """Required consistency of the response."""
     revision: _builtins.int
     """Revision at which to read; 0 for the current one. `header.revision` confirms it: agents before 0.4.0 ignore this field."""
     require_quorum: _builtins.bool
@@ -533,7 +533,7 @@ class ListValuesRequest(_message.Message):
     prefix: _builtins.str
     """Path prefix; empty matches all paths."""
     consistency: _name_pb2.Consistency.ValueType
-    """How current the response must be."""
+    """Required consistency of the response."""
     paths_only: _builtins.bool
     """True to leave out the content of the values."""
     page_size: _builtins.int
@@ -876,7 +876,7 @@ class CountValuesRequest(_message.Message):
     end_path: _builtins.str
     """First path after the range; empty for no upper bound. It narrows `prefix`."""
     consistency: _name_pb2.Consistency.ValueType
-    """How current the response must be."""
+    """Required consistency of the response."""
     revision: _builtins.int
     """Revision at which to count; 0 for the current one."""
     require_quorum: _builtins.bool

@@ -99,7 +99,7 @@ export const AccountSchema: GenMessage<Account> = /*@__PURE__*/
   messageDesc(file_quorate_v1_access, 1);
 
 /**
- * How much one account may use. 0 means no limit.
+ * Resource limits of one account. 0 means no limit.
  *
  * @generated from message quorate.v1.AccountLimits
  */
@@ -183,7 +183,7 @@ export type Space = Message<"quorate.v1.Space"> & {
   group: string;
 
   /**
-   * What other accounts may do.
+   * Access that other accounts have.
    *
    * @generated from field: quorate.v1.SpaceAccess others = 4;
    */
@@ -641,7 +641,7 @@ export type CreateAccessKeyRequest = Message<"quorate.v1.CreateAccessKeyRequest"
   account: string;
 
   /**
-   * How long the key is valid: 1 s to 3,660 days; unset means 90 days.
+   * Lifetime of the key: 1 s to 3,660 days; unset means 90 days.
    *
    * @generated from field: google.protobuf.Duration ttl = 2;
    */
@@ -704,7 +704,7 @@ export type CreateCertificateRequest = Message<"quorate.v1.CreateCertificateRequ
   account: string;
 
   /**
-   * How long the certificate is valid: 1 s to 3,660 days; unset means 90 days.
+   * Lifetime of the certificate: 1 s to 3,660 days; unset means 90 days.
    *
    * @generated from field: google.protobuf.Duration ttl = 2;
    */
@@ -957,7 +957,7 @@ export type RefusedCalls = Message<"quorate.v1.RefusedCalls"> & {
   method: string;
 
   /**
-   * What the caller lacks, such as "the right use".
+   * Permission that the caller lacks, such as "the right use".
    *
    * @generated from field: string lacks = 3;
    */
@@ -1056,7 +1056,7 @@ export const ExplainAccessResponseSchema: GenMessage<ExplainAccessResponse> = /*
   messageDesc(file_quorate_v1_access, 29);
 
 /**
- * How strictly agents apply the rules.
+ * Strictness with which agents apply the rules.
  *
  * @generated from enum quorate.v1.AccessMode
  */
@@ -1099,7 +1099,7 @@ export const AccessModeSchema: GenEnum<AccessMode> = /*@__PURE__*/
   enumDesc(file_quorate_v1_access, 0);
 
 /**
- * What an account may do in a space.
+ * Access of an account to a space.
  *
  * @generated from enum quorate.v1.SpaceAccess
  */

@@ -382,8 +382,8 @@ export type Agent = Message<"quorate.v1.Agent"> & {
   maxProtocolVersion: number;
 
   /**
-   * How unreliable the agent considers its own timers, because they run late: 0 (reliable) to 8. The agent multiplies
-   * its time limits for peers by this value plus one.
+   * Unreliability of the agent's own timers, judged by how late they run: 0 (reliable) to 8. The agent multiplies its
+   * time limits for peers by this value plus one.
    *
    * @generated from field: uint32 self_distrust = 16;
    */

@@ -31,7 +31,7 @@ export type InviteNodeRequest = Message<"quorate.v1.InviteNodeRequest"> & {
   nodeName: string;
 
   /**
-   * How long the invitation is valid: 1 s to 1 h. Default: 1 h.
+   * Lifetime of the invitation: 1 s to 1 h. Default: 1 h.
    *
    * @generated from field: google.protobuf.Duration ttl = 2;
    */

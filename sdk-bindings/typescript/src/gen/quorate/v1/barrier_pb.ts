@@ -67,7 +67,7 @@ export type BarrierPlan = Message<"quorate.v1.BarrierPlan"> & {
   isDouble: boolean;
 
   /**
-   * What happens if a participant leaves before all have arrived.
+   * Policy for a participant that leaves before all have arrived.
    *
    * @generated from field: quorate.v1.DeparturePolicy departure = 5;
    */
@@ -829,7 +829,7 @@ export const AbortBarrierResponseSchema: GenMessage<AbortBarrierResponse> = /*@_
   messageDesc(file_quorate_v1_barrier, 20);
 
 /**
- * What happens if a participant leaves before all have arrived.
+ * Policy for a participant that leaves before all have arrived.
  *
  * @generated from enum quorate.v1.DeparturePolicy
  */

@@ -32,8 +32,9 @@ export const file_quorate_v1_call: GenFile = /*@__PURE__*/
  */
 export type StreamCallsRequest = Message<"quorate.v1.StreamCallsRequest"> & {
   /**
-   * How long the client waits for the response, from when the agent reads this request. As with the deadline of a call, the
-   * agent reports what it waits for shortly before that time; DEADLINE_EXCEEDED follows otherwise. No limit if unset.
+   * Client's timeout for the response, counted from when the agent reads this request. As with the deadline of a call,
+   * the agent reports what it waits for shortly before that time; DEADLINE_EXCEEDED follows otherwise. No limit if
+   * unset.
    *
    * @generated from field: google.protobuf.Duration timeout = 1;
    */

@@ -267,7 +267,7 @@ export const TransitionSchema: GenMessage<Transition> = /*@__PURE__*/
  */
 export type Cause = Message<"quorate.v1.Cause"> & {
   /**
-   * What happened to the node.
+   * Kind of change to the node.
    *
    * @generated from field: quorate.v1.CauseKind kind = 1;
    */
@@ -303,7 +303,7 @@ export const CauseSchema: GenMessage<Cause> = /*@__PURE__*/
   messageDesc(file_quorate_v1_common, 5);
 
 /**
- * What one node observed about another node on one channel.
+ * One node's observation of another node on one channel.
  *
  * @generated from message quorate.v1.Observation
  */
@@ -622,7 +622,7 @@ export const ChannelSchema: GenMessage<Channel> = /*@__PURE__*/
   messageDesc(file_quorate_v1_common, 10);
 
 /**
- * Who made a call.
+ * Identity and origin of a caller.
  *
  * @generated from message quorate.v1.Caller
  */
@@ -712,7 +712,7 @@ export const ViewStateSchema: GenEnum<ViewState> = /*@__PURE__*/
   enumDesc(file_quorate_v1_common, 0);
 
 /**
- * What happened to a node.
+ * Kind of change to a node.
  *
  * @generated from enum quorate.v1.CauseKind
  */
@@ -815,7 +815,7 @@ export enum NodeState {
   OUTSIDER = 2,
 
   /**
-   * The node is leaving the cluster on request.
+   * The node is leaving the cluster on request, or has left it.
    *
    * @generated from enum value: NODE_STATE_LEAVING = 3;
    */

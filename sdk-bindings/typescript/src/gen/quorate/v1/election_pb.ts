@@ -233,7 +233,7 @@ export type GetLeaderRequest = Message<"quorate.v1.GetLeaderRequest"> & {
   path: string;
 
   /**
-   * How current the response must be.
+   * Required consistency of the response.
    *
    * @generated from field: quorate.v1.Consistency consistency = 2;
    */

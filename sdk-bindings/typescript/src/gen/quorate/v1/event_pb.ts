@@ -1177,7 +1177,7 @@ export const ListHistoryResponseSchema: GenMessage<ListHistoryResponse> = /*@__P
  */
 export type HistoryAction = Message<"quorate.v1.HistoryAction"> & {
   /**
-   * What was done. It may name paths, so it is empty for a caller from whom a space is hidden.
+   * Description of the action. It may name paths, so it is empty for a caller from whom a space is hidden.
    *
    * @generated from field: string text = 1;
    */

@@ -220,7 +220,7 @@ export type Site = Message<"quorate.v1.Site"> & {
   isSelf: boolean;
 
   /**
-   * What the site reported last. Unset if nothing is known: the last report of a lost site is kept for 30 s.
+   * Latest report of the site. Unset if nothing is known: the last report of a lost site is kept for 30 s.
    *
    * @generated from field: quorate.v1.SiteReport report = 4;
    */
@@ -235,8 +235,8 @@ export const SiteSchema: GenMessage<Site> = /*@__PURE__*/
   messageDesc(file_quorate_v1_hierarchy, 7);
 
 /**
- * What a site reports about itself. It reports within 2 s of a change. While nothing changes it reports every 10 s,
- * and 10 s less often for each further ten sites.
+ * Status report of a site. A site reports within 2 s of a change. While nothing changes it reports every 10 s, and 10 s
+ * less often for each further ten sites.
  *
  * @generated from message quorate.v1.SiteReport
  */
@@ -292,8 +292,8 @@ export type SiteReport = Message<"quorate.v1.SiteReport"> & {
   tickets: string[];
 
   /**
-   * What is wrong in the site, in plain words: missing voters, services that are not ready, and problems of the agent
-   * that represents it. At most 8 texts.
+   * Human-readable problems of the site: missing voters, services that are not ready, and problems of the agent that
+   * represents it. At most 8 texts.
    *
    * @generated from field: repeated string problems = 8;
    */

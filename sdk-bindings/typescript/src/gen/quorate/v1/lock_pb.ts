@@ -35,7 +35,7 @@ export type LockClaim = Message<"quorate.v1.LockClaim"> & {
   path: string;
 
   /**
-   * Who may hold the lock at the same time; exclusive if unset.
+   * Sharing mode of the lock; exclusive if unset.
    *
    * @generated from field: quorate.v1.NameMode mode = 2;
    */
@@ -449,7 +449,7 @@ export type GetLockRequest = Message<"quorate.v1.GetLockRequest"> & {
   path: string;
 
   /**
-   * How current the response must be.
+   * Required consistency of the response.
    *
    * @generated from field: quorate.v1.Consistency consistency = 2;
    */

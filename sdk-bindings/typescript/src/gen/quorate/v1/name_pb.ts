@@ -72,7 +72,7 @@ export type Binding = Message<"quorate.v1.Binding"> & {
   kind: NameKind;
 
   /**
-   * Who may hold the name at the same time.
+   * Sharing mode of the name.
    *
    * @generated from field: quorate.v1.NameMode mode = 3;
    */
@@ -290,7 +290,7 @@ export type GetNameRequest = Message<"quorate.v1.GetNameRequest"> & {
   path: string;
 
   /**
-   * How current the response must be.
+   * Required consistency of the response.
    *
    * @generated from field: quorate.v1.Consistency consistency = 2;
    */
@@ -368,7 +368,7 @@ export type ListNamesRequest = Message<"quorate.v1.ListNamesRequest"> & {
   prefix: string;
 
   /**
-   * How current the response must be.
+   * Required consistency of the response.
    *
    * @generated from field: quorate.v1.Consistency consistency = 2;
    */
@@ -705,7 +705,7 @@ export const NameKindSchema: GenEnum<NameKind> = /*@__PURE__*/
   enumDesc(file_quorate_v1_name, 0);
 
 /**
- * Who may hold a name at the same time.
+ * Sharing mode of a name, which limits its concurrent holders.
  *
  * @generated from enum quorate.v1.NameMode
  */
@@ -746,7 +746,7 @@ export const NameModeSchema: GenEnum<NameMode> = /*@__PURE__*/
   enumDesc(file_quorate_v1_name, 1);
 
 /**
- * How current a response must be.
+ * Consistency level of a read.
  *
  * @generated from enum quorate.v1.Consistency
  */

@@ -293,7 +293,7 @@ export type ListVotersResponse = Message<"quorate.v1.ListVotersResponse"> & {
   voters: Voter[];
 
   /**
-   * How the voters are chosen.
+   * Method of choosing the voters.
    *
    * @generated from field: quorate.v1.VoterMode mode = 3;
    */
@@ -336,7 +336,7 @@ export const ListVotersResponseSchema: GenMessage<ListVotersResponse> = /*@__PUR
  */
 export type SetVotersRequest = Message<"quorate.v1.SetVotersRequest"> & {
   /**
-   * How to choose voters from now on.
+   * New method of choosing voters.
    *
    * @generated from field: quorate.v1.VoterMode mode = 1;
    */
@@ -618,7 +618,7 @@ export const QuorumReasonSchema: GenEnum<QuorumReason> = /*@__PURE__*/
   enumDesc(file_quorate_v1_quorum, 0);
 
 /**
- * How voters are chosen.
+ * Method of choosing voters.
  *
  * @generated from enum quorate.v1.VoterMode
  */

@@ -46,7 +46,7 @@ export type Service = Message<"quorate.v1.Service"> & {
   description: string;
 
   /**
-   * How the service is run; required.
+   * Kind of service, which determines how it is run; required.
    *
    * @generated from oneof quorate.v1.Service.kind
    */
@@ -125,7 +125,7 @@ export type Service = Message<"quorate.v1.Service"> & {
   placement?: Placement | undefined;
 
   /**
-   * What the service does when its node has lost quorum.
+   * Behaviour of the service when its node has lost quorum.
    *
    * @generated from field: quorate.v1.WithoutQuorum without_quorum = 11;
    */
@@ -148,7 +148,7 @@ export type Service = Message<"quorate.v1.Service"> & {
   lossTimeout?: Duration | undefined;
 
   /**
-   * What the service does while the members agree on a new view.
+   * Behaviour of the service while the members agree on a new view.
    *
    * @generated from field: quorate.v1.InTransition in_transition = 14;
    */
@@ -198,14 +198,14 @@ export type Service = Message<"quorate.v1.Service"> & {
   stopSignal: string;
 
   /**
-   * What happens when an instance fails.
+   * Restart policy for an instance that fails.
    *
    * @generated from field: quorate.v1.RestartPolicy restart = 21;
    */
   restart?: RestartPolicy | undefined;
 
   /**
-   * How much output is kept.
+   * Limits on the output that is kept.
    *
    * @generated from field: quorate.v1.LogLimits log = 22;
    */
@@ -220,7 +220,7 @@ export type Service = Message<"quorate.v1.Service"> & {
   outliveAgent?: Duration | undefined;
 
   /**
-   * What happens to an instance when its node is lost.
+   * Failover policy for an instance whose node is lost.
    *
    * @generated from field: quorate.v1.Failover failover = 24;
    */
@@ -531,7 +531,7 @@ export const EveryMemberSchema: GenMessage<EveryMember> = /*@__PURE__*/
   messageDesc(file_quorate_v1_recovery, 6);
 
 /**
- * How to find out whether a service is ready.
+ * Check that determines whether a service is ready.
  *
  * @generated from message quorate.v1.Readiness
  */
@@ -737,7 +737,7 @@ export const HealthCheckSchema: GenMessage<HealthCheck> = /*@__PURE__*/
   messageDesc(file_quorate_v1_recovery, 12);
 
 /**
- * What happens when an instance fails.
+ * Restart policy for an instance that fails.
  *
  * @generated from message quorate.v1.RestartPolicy
  */
@@ -781,7 +781,7 @@ export const RestartPolicySchema: GenMessage<RestartPolicy> = /*@__PURE__*/
   messageDesc(file_quorate_v1_recovery, 13);
 
 /**
- * How much output of a service is kept.
+ * Limits on the output that is kept for a service.
  *
  * @generated from message quorate.v1.LogLimits
  */
@@ -1657,7 +1657,7 @@ export type Recovery = Message<"quorate.v1.Recovery"> & {
   blocked: BlockedService[];
 
   /**
-   * What the current stage waits for: at most 1 MiB of it.
+   * Items that the current stage waits for: at most 1 MiB of them.
    *
    * @generated from field: repeated quorate.v1.RecoveryWait waits = 12;
    */
@@ -1811,7 +1811,7 @@ export type ParticipantStatus = Message<"quorate.v1.ParticipantStatus"> & {
   level: number;
 
   /**
-   * Last phase that the program was told to do.
+   * Last phase that the program was instructed to perform.
    *
    * @generated from field: quorate.v1.Phase phase = 3;
    */
@@ -2663,7 +2663,7 @@ export type Participant = Message<"quorate.v1.Participant"> & {
   deadline?: Duration | undefined;
 
   /**
-   * What happens if the program misses this deadline.
+   * Policy that applies if the program misses this deadline.
    *
    * @generated from field: quorate.v1.LatePolicy late = 5;
    */
@@ -2808,7 +2808,7 @@ export const IsolatedSchema: GenMessage<Isolated> = /*@__PURE__*/
   messageDesc(file_quorate_v1_recovery, 62);
 
 /**
- * What a service does when its node has lost quorum.
+ * Behaviour of a service when its node has lost quorum.
  *
  * @generated from enum quorate.v1.WithoutQuorum
  */
@@ -2850,7 +2850,7 @@ export const WithoutQuorumSchema: GenEnum<WithoutQuorum> = /*@__PURE__*/
   enumDesc(file_quorate_v1_recovery, 0);
 
 /**
- * What happens to an instance when its node is lost.
+ * Failover policy for an instance whose node is lost.
  *
  * @generated from enum quorate.v1.Failover
  */
@@ -2919,7 +2919,7 @@ export const FencingSchema: GenEnum<Fencing> = /*@__PURE__*/
   enumDesc(file_quorate_v1_recovery, 2);
 
 /**
- * What a service does while the members agree on a new view.
+ * Behaviour of a service while the members agree on a new view.
  *
  * @generated from enum quorate.v1.InTransition
  */
@@ -3071,7 +3071,7 @@ export enum RecoveryStage {
   LEVEL = 2,
 
   /**
-   * Participants are told to continue.
+   * Participants are instructed to continue.
    *
    * @generated from enum value: RECOVERY_STAGE_RESUME = 3;
    */
@@ -3209,7 +3209,7 @@ export const OutputStreamSchema: GenEnum<OutputStream> = /*@__PURE__*/
   enumDesc(file_quorate_v1_recovery, 8);
 
 /**
- * What a participant has to do. It confirms each phase when the phase is done.
+ * Step of recovery that a participant must perform. The participant confirms each phase when the phase is done.
  *
  * @generated from enum quorate.v1.Phase
  */
@@ -3250,7 +3250,7 @@ export const PhaseSchema: GenEnum<Phase> = /*@__PURE__*/
   enumDesc(file_quorate_v1_recovery, 9);
 
 /**
- * What happens if a participant misses its deadline.
+ * Policy for a participant that misses its deadline.
  *
  * @generated from enum quorate.v1.LatePolicy
  */

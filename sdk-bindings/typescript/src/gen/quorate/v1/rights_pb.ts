@@ -16,7 +16,7 @@ export const file_quorate_v1_rights: GenFile = /*@__PURE__*/
   fileDesc("ChdxdW9yYXRlL3YxL3JpZ2h0cy5wcm90bxIKcXVvcmF0ZS52MSqwAQoFUmlnaHQSFQoRUklHSFRfVU5TUEVDSUZJRUQQABIQCgxSSUdIVF9BTllPTkUQARIQCgxSSUdIVF9IT0xERVIQAhINCglSSUdIVF9TRUUQAxINCglSSUdIVF9VU0UQBBIRCg1SSUdIVF9PUEVSQVRFEAUSGQoVUklHSFRfT1BFUkFURV9TRVJWSUNFEAYSEAoMUklHSFRfREVGSU5FEAcSDgoKUklHSFRfUk9PVBAIOloKDnJlcXVpcmVkX3JpZ2h0Eh4uZ29vZ2xlLnByb3RvYnVmLk1ldGhvZE9wdGlvbnMYjYwDIAEoDjIRLnF1b3JhdGUudjEuUmlnaHRSDXJlcXVpcmVkUmlnaHRCfgoNaW8ucXVvcmF0ZS52MUILUmlnaHRzUHJvdG9QAVowZ2l0aHViLmNvbS9xdW9yYXRlL3F1b3JhdGUvc2RrLWJpbmRpbmdzL2dvL3YxO3YxogIDUVJUqgIKUXVvcmF0ZS5WMcoCClF1b3JhdGVcVjHqAgtRdW9yYXRlOjpWMWIGcHJvdG8z", [file_google_protobuf_descriptor]);
 
 /**
- * What a method requires of its caller. A method that names paths also needs access to their spaces.
+ * Right that a method requires of its caller. A method that names paths also needs access to their spaces.
  *
  * @generated from enum quorate.v1.Right
  */

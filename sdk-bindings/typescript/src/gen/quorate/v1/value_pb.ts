@@ -261,7 +261,7 @@ export type GetValueRequest = Message<"quorate.v1.GetValueRequest"> & {
   path: string;
 
   /**
-   * How current the response must be.
+   * Required consistency of the response.
    *
    * @generated from field: quorate.v1.Consistency consistency = 2;
    */
@@ -596,7 +596,7 @@ export type ListValuesRequest = Message<"quorate.v1.ListValuesRequest"> & {
   prefix: string;
 
   /**
-   * How current the response must be.
+   * Required consistency of the response.
    *
    * @generated from field: quorate.v1.Consistency consistency = 2;
    */
@@ -1024,7 +1024,7 @@ export type CountValuesRequest = Message<"quorate.v1.CountValuesRequest"> & {
   endPath: string;
 
   /**
-   * How current the response must be.
+   * Required consistency of the response.
    *
    * @generated from field: quorate.v1.Consistency consistency = 4;
    */
