@@ -16,7 +16,7 @@ const RUNNER: &str = "runner";
 pub struct Rules {
     /// The rights of each account.
     accounts: BTreeMap<String, Vec<String>>,
-    /// The owner of each space.
+    /// The owner of each space: a path and all paths below it.
     spaces: BTreeMap<String, String>,
 }
 
@@ -27,7 +27,8 @@ pub struct EnforcedRules {
 }
 
 impl EnforcedRules {
-    /// Applies the rules through an agent, creates the keys, and enforces the rules. The trial outlasts a scenario.
+    /// Applies the rules through an agent, creates the keys, and enforces the rules. The mode is never confirmed:
+    /// `trial: None` means the default of 10 minutes before it reverts, which outlasts a scenario.
     pub async fn new(endpoint: &str, Rules { mut accounts, spaces }: Rules) -> Result<Self> {
         let channel = Channel::from_shared(format!("http://{endpoint}"))?.connect().await?;
         let mut this = Self { service: AccessServiceClient::new(channel), keys: BTreeMap::new() };

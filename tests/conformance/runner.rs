@@ -45,7 +45,7 @@ struct Runner<'a> {
 /// Runs a scenario on a fresh cluster, because a shared cluster would remember earlier failures.
 pub async fn run_scenario(scenario: &Scenario, command: &[String]) -> Result<()> {
     let plan = if scenario.has_cables { Plan::inside(Lab::new(3, 1)) } else { Plan::new(3) };
-    let mut plan = plan.quorate().flags(&LONG_TIMEOUTS);
+    let mut plan = plan.with_quorum().flags(&LONG_TIMEOUTS);
     if scenario.is_site {
         plan.make_site("here", &[], 1);
     }

@@ -355,7 +355,7 @@ fn watch(client: &Client, args: &Args) -> Result<Messages, Failure> {
             (message.cursor.clone(), name_message(message.message.as_ref()))
         }),
         "values" => json_stream(client.watch_values(rust_values::watch_options(args))?, |message| {
-            (message.cursor.clone(), rust_values::message(message))
+            (message.cursor.clone(), rust_values::watch_event_json(message))
         }),
         "events" => {
             json_stream(client.watch_events(EventWatchOptions::new().path_prefix(path).cursor(cursor))?, |message| {

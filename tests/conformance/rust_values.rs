@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::{Args, Failure, flag, number, seconds, text, value};
 
-/// Changes values. `held` is the token of the lock that the step names.
+/// Changes values. `held` is the token of the lock that the step names. The last arm is the operation `first`.
 pub async fn change(client: &Client, args: &Args, held: Option<v1::Token>) -> Result<Value, Failure> {
     let path = text(args, "path");
     Ok(match text(args, "op").as_str() {
@@ -54,7 +54,7 @@ pub async fn read(client: &Client, args: &Args) -> Result<Value, Failure> {
             let path = |value: Option<&v1::Value>| value.map(|value| value.path.clone());
             json!({"count": values.len(), "first": path(values.first()), "last": path(values.last())})
         }
-        _ => json!({"count": client.count_values(&range(args), options).await?.count}),
+        _ => json!({"count": client.count_values(&range(args), options).await?.count}), // `count`
     })
 }
 
@@ -63,7 +63,7 @@ pub async fn lease(client: &Client, args: &Args) -> Result<Value, Failure> {
         "grant_lease" => client.grant_lease(seconds(args, "ttl").unwrap_or_default()).await?.lease,
         "renew_lease" => client.renew_lease(lease_id(args)).await?.lease,
         "lease" => client.lease(lease_id(args)).await?.lease,
-        _ => return Ok(json!({"deleted": client.revoke_lease(lease_id(args)).await?.deleted})),
+        _ => return Ok(json!({"deleted": client.revoke_lease(lease_id(args)).await?.deleted})), // `revoke_lease`
     };
     let v1::ValueLease { id, ttl, remaining } = lease.unwrap_or_default();
     Ok(
@@ -80,7 +80,7 @@ pub fn watch_options(args: &Args) -> ValueWatchOptions {
 }
 
 /// Returns the answer of `next`.
-pub fn message(response: &v1::WatchValuesResponse) -> Value {
+pub fn watch_event_json(response: &v1::WatchValuesResponse) -> Value {
     let (kind, mut fields) = match &response.message {
         None => return json!({"kind": null}),
         Some(Message::Bookmark(_)) => ("bookmark", json!({})),

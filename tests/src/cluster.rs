@@ -98,7 +98,7 @@ impl Plan {
 
     /// Makes the cluster wait for all possible voters before it forms, so that it gets quorum.
     #[must_use]
-    pub fn quorate(self) -> Self {
+    pub fn with_quorum(self) -> Self {
         let expect = self.specs.len().min(7).to_string();
         self.flags(&["--bootstrap-expect", &expect])
     }
@@ -125,9 +125,9 @@ impl Plan {
         cluster
     }
 
-    /// Like `quorate` and `form` together. Also waits until all agents have quorum.
+    /// Like `with_quorum` and `form` together. Also waits until all agents have quorum.
     pub async fn form_quorate(self) -> Cluster {
-        let cluster = self.quorate().form().await;
+        let cluster = self.with_quorum().form().await;
         cluster.quorum_all().await;
         cluster
     }

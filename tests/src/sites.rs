@@ -135,7 +135,7 @@ impl Sites {
         tls: Option<&Certificates>,
         timing: &str,
     ) -> Self {
-        let mut plans: Vec<Plan> = plans.into_iter().map(|plan| plan.flags(&LONG_TIMEOUTS).quorate()).collect();
+        let mut plans: Vec<Plan> = plans.into_iter().map(|plan| plan.flags(&LONG_TIMEOUTS).with_quorum()).collect();
         let mut addresses = Vec::new();
         for ((name, _), plan) in sites.iter().zip(&mut plans) {
             addresses.extend(plan.make_site(name, &addresses, sites.len()));

@@ -27,7 +27,7 @@ impl Group {
     pub(super) async fn start(system: System, size: usize) -> Result<Self, String> {
         match system {
             System::Quorate => {
-                let cluster = Plan::new(size).quorate().start();
+                let cluster = Plan::new(size).with_quorum().start();
                 cluster.quorum_all().await;
                 let holder = cluster.primary().await;
                 Ok(Self::Quorate(cluster, holder))

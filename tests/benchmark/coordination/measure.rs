@@ -22,12 +22,12 @@ pub(super) enum Operation {
     /// Acquire and release by 64 clients, beside this many watchers of other paths.
     LockWatched(usize),
     /// Acquire and release by one client, in a cluster of this many members.
-    LockAmong(usize),
+    LockInClusterOf(usize),
     /// Time from a release until the next waiter, at another member, has the lock. The lock is first held for this many
     /// milliseconds.
     HandOff(u64),
     /// Creation of an exclusive key or name that lasts as long as its session.
-    Bind,
+    ExclusiveBind,
     /// Time until the last of this many participants has passed a barrier.
     Barrier(usize),
     /// Like `Barrier`, but the participants enter and leave.
@@ -49,28 +49,28 @@ impl System {
 
 /// Results of one operation on one system.
 #[derive(Debug, Clone)]
-pub(super) struct Figure {
+pub(super) struct Measurement {
     pub(super) system: System,
     pub(super) operation: Operation,
     /// Duration of each operation in seconds, sorted.
     pub(super) seconds: Vec<f64>,
     /// Operations per second, over all clients.
     pub(super) per_second: Option<f64>,
-    turns: u32,
+    runs: u32,
 }
 
-impl Figure {
+impl Measurement {
     pub(super) fn new(system: System, operation: Operation, mut seconds: Vec<f64>, per_second: Option<f64>) -> Self {
         seconds.sort_by(f64::total_cmp);
-        Self { system, operation, seconds, per_second, turns: 1 }
+        Self { system, operation, seconds, per_second, runs: 1 }
     }
 
-    /// Adds another turn of the same length.
-    pub(super) fn merge(&mut self, turn: Self) {
-        self.turns += 1;
-        let rates = self.per_second.zip(turn.per_second);
-        self.per_second = rates.map(|(mean, rate)| mean + (rate - mean) / f64::from(self.turns));
-        self.seconds.extend(turn.seconds);
+    /// Adds another run of the same length.
+    pub(super) fn merge(&mut self, run: Self) {
+        self.runs += 1;
+        let rates = self.per_second.zip(run.per_second);
+        self.per_second = rates.map(|(mean, rate)| mean + (rate - mean) / f64::from(self.runs));
+        self.seconds.extend(run.seconds);
         self.seconds.sort_by(f64::total_cmp);
     }
 
@@ -98,9 +98,9 @@ impl fmt::Display for Operation {
             Self::Call => write!(f, "bare gRPC: a call"),
             Self::Lock(clients) => write!(f, "lock and unlock, {clients} clients"),
             Self::LockWatched(watchers) => write!(f, "lock and unlock, 64 clients, {watchers} watchers of other paths"),
-            Self::LockAmong(members) => write!(f, "lock and unlock, {members} members"),
+            Self::LockInClusterOf(members) => write!(f, "lock and unlock, {members} members"),
             Self::HandOff(millis) => write!(f, "hand-off to a waiter, held {millis} ms"),
-            Self::Bind => write!(f, "exclusive bind"),
+            Self::ExclusiveBind => write!(f, "exclusive bind"),
             Self::Barrier(parties) => write!(f, "barrier of {parties}"),
             Self::DoubleBarrier(parties) => write!(f, "double barrier of {parties}, in and out"),
             Self::FanOut(watchers) => write!(f, "last of {watchers} watchers"),
@@ -111,7 +111,7 @@ impl fmt::Display for Operation {
     }
 }
 
-impl fmt::Display for Figure {
+impl fmt::Display for Measurement {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let millis = |share| self.quantile(share).map_or(f64::NAN, |seconds| 1e3 * seconds);
         write!(f, "{}, {}: median {:.3} ms, p99 {:.3} ms", self.system, self.operation, millis(0.5), millis(0.99))?;

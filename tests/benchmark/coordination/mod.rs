@@ -23,7 +23,7 @@ pub(crate) use baseline::{BareServer, serve as serve_baseline};
 
 use self::{
     group::Group,
-    measure::{Figure, Operation, System},
+    measure::{Measurement, Operation, System},
 };
 use crate::{
     args::Plan,
@@ -46,7 +46,7 @@ const MEASUREMENT_TIMEOUT: Duration = Duration::from_secs(180);
 /// All results of the benchmark.
 #[derive(Debug, Default)]
 struct Findings {
-    figures: Vec<Figure>,
+    measurements: Vec<Measurement>,
 }
 
 /// Runs the benchmark, and returns the report.
@@ -101,8 +101,8 @@ impl Run<'_> {
     async fn baseline(&mut self) {
         let work = baseline::measure(if self.plan.quick { 500 } else { 5_000 });
         if let Some([stream, calls]) = self.progress.attempt("the floor", with_timeout(work)).await {
-            self.add(Figure::new(System::Quorate, Operation::Stream, stream, None));
-            self.add(Figure::new(System::Quorate, Operation::Call, calls, None));
+            self.add(Measurement::new(System::Quorate, Operation::Stream, stream, None));
+            self.add(Measurement::new(System::Quorate, Operation::Call, calls, None));
         }
     }
 
@@ -131,7 +131,7 @@ impl Run<'_> {
             let work = rounds::hand_off(group, Duration::from_millis(millis), scaled(50));
             self.record(system, Operation::HandOff(millis), work).await;
         }
-        self.record(system, Operation::Bind, rounds::bind(group, scaled(1000))).await;
+        self.record(system, Operation::ExclusiveBind, rounds::bind(group, scaled(1000))).await;
         for (size, double) in [(3, false), (3, true), (32, false), (32, true)] {
             let operation = if double { Operation::DoubleBarrier(size) } else { Operation::Barrier(size) };
             let work = rounds::barrier(group, size, double, scaled(if size > 3 { 50 } else { 300 }));
@@ -148,14 +148,16 @@ impl Run<'_> {
     }
 
     async fn zookeeper(&mut self) {
-        let mut figures = Vec::new();
-        let result = catch_panic(zookeeper::measure(self.plan.quick, |figure| figures.push(figure))).await.flatten();
-        for figure in figures {
-            match figure.seconds.is_empty() {
-                true => {
-                    self.progress.fail(format!("ZooKeeper, {}: the clients did not finish in time", figure.operation))
-                }
-                false => self.add(figure),
+        let mut measurements = Vec::new();
+        let result = catch_panic(zookeeper::measure(self.plan.quick, |measurement| measurements.push(measurement)))
+            .await
+            .flatten();
+        for measurement in measurements {
+            match measurement.seconds.is_empty() {
+                true => self
+                    .progress
+                    .fail(format!("ZooKeeper, {}: the clients did not finish in time", measurement.operation)),
+                false => self.add(measurement),
             }
         }
         if let Err(error) = result {
@@ -170,7 +172,7 @@ impl Run<'_> {
             sleep(2 * SETTLE_TIME).await;
             rounds::lock(&group, 1, Duration::from_secs(5)).await
         };
-        self.record_rate(System::Quorate, Operation::LockAmong(LARGE_CLUSTER), work).await;
+        self.record_rate(System::Quorate, Operation::LockInClusterOf(LARGE_CLUSTER), work).await;
     }
 
     async fn record_rate(
@@ -182,7 +184,7 @@ impl Run<'_> {
         if let Some((seconds, rate)) =
             self.progress.attempt(&format!("{system}, {operation}"), with_timeout(work)).await
         {
-            self.add(Figure::new(system, operation, seconds, Some(rate)));
+            self.add(Measurement::new(system, operation, seconds, Some(rate)));
         }
     }
 
@@ -193,20 +195,20 @@ impl Run<'_> {
         work: impl Future<Output = Result<Vec<f64>, String>>,
     ) {
         if let Some(seconds) = self.progress.attempt(&format!("{system}, {operation}"), with_timeout(work)).await {
-            self.add(Figure::new(system, operation, seconds, None));
+            self.add(Measurement::new(system, operation, seconds, None));
         }
     }
 
-    fn add(&mut self, figure: Figure) {
-        self.progress.log(&figure);
+    fn add(&mut self, measurement: Measurement) {
+        self.progress.log(&measurement);
         match self
             .findings
-            .figures
+            .measurements
             .iter_mut()
-            .find(|existing| (existing.system, existing.operation) == (figure.system, figure.operation))
+            .find(|existing| (existing.system, existing.operation) == (measurement.system, measurement.operation))
         {
-            Some(existing) => existing.merge(figure),
-            None => self.findings.figures.push(figure),
+            Some(existing) => existing.merge(measurement),
+            None => self.findings.measurements.push(measurement),
         }
     }
 }

@@ -31,13 +31,14 @@ pub(super) fn file_name(operation: Operation) -> String {
 pub(super) fn draw(folder: &Path, findings: &Findings) -> anyhow::Result<()> {
     for operation in findings.operations() {
         let path = folder.join(file_name(operation));
-        let systems = System::ALL.into_iter().filter_map(|system| Some((system, findings.figure(system, operation)?)));
-        let line = |share: u32, figure: &super::Figure| {
+        let systems =
+            System::ALL.into_iter().filter_map(|system| Some((system, findings.measurement(system, operation)?)));
+        let line = |share: u32, measurement: &super::Measurement| {
             let share = f64::from(share) / f64::from(POINTS);
-            figure.quantile(share).map(|seconds| (share * 100.0, 1e3 * seconds))
+            measurement.quantile(share).map(|seconds| (share * 100.0, 1e3 * seconds))
         };
         let lines: Vec<(System, Vec<(f64, f64)>)> = systems
-            .map(|(system, figure)| (system, (0..=POINTS).filter_map(|share| line(share, figure)).collect()))
+            .map(|(system, measurement)| (system, (0..=POINTS).filter_map(|share| line(share, measurement)).collect()))
             .collect();
         plot(&path, &operation.to_string(), &lines).map_err(|error| anyhow!("{}: {error}", path.display()))?;
     }

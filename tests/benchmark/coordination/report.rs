@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, fmt::Write, io};
 
 use super::{
-    Figure, Findings,
+    Findings, Measurement,
     measure::{Operation, System},
     plots,
 };
@@ -33,17 +33,17 @@ pub(super) fn write(plan: &Plan, machine: &Machine, findings: &Findings, notes: 
 }
 
 impl Findings {
-    pub(super) fn figure(&self, system: System, op: Operation) -> Option<&Figure> {
-        self.figures.iter().find(|figure| figure.system == system && figure.operation == op)
+    pub(super) fn measurement(&self, system: System, op: Operation) -> Option<&Measurement> {
+        self.measurements.iter().find(|measurement| measurement.system == system && measurement.operation == op)
     }
 
     /// Returns the operations that were measured on any system.
     pub(super) fn operations(&self) -> BTreeSet<Operation> {
-        self.figures.iter().map(|figure| figure.operation).collect()
+        self.measurements.iter().map(|measurement| measurement.operation).collect()
     }
 
     fn median(&self, system: System, op: Operation) -> Option<f64> {
-        self.figure(system, op)?.quantile(0.5)
+        self.measurement(system, op)?.quantile(0.5)
     }
 
     /// Returns the ratio of another system's median time to Quorate's.
@@ -53,10 +53,10 @@ impl Findings {
 
     fn aims(&self) -> Vec<Aim> {
         let ours = |op| self.median(System::Quorate, op);
-        let rate = |system| self.figure(system, Operation::Lock(64))?.per_second;
+        let rate = |system| self.measurement(system, Operation::Lock(64))?.per_second;
         let trips = ours(Operation::Lock(1)).zip(ours(Operation::Stream)).map(|(lock, trip)| lock / trip);
         let rates = rate(System::Quorate).zip(rate(System::Etcd)).map(|(ours, theirs)| ours / theirs);
-        let many = ours(Operation::LockAmong(super::LARGE_CLUSTER))
+        let many = ours(Operation::LockInClusterOf(super::LARGE_CLUSTER))
             .zip(ours(Operation::Lock(1)))
             .map(|(many, few)| many / few);
         let etcd_lock = self.slowdown(System::Etcd, Operation::Lock(1));
@@ -82,8 +82,9 @@ impl Findings {
         let head = ["", "Quorate", "p99", "etcd", "p99", "ZooKeeper", "p99"];
         let rows = self.operations().into_iter().map(|op| {
             let cells = System::ALL.into_iter().flat_map(|system| {
-                let cell =
-                    |share| self.figure(system, op)?.quantile(share).map(|seconds| format!("{:.3}", 1e3 * seconds));
+                let cell = |share| {
+                    self.measurement(system, op)?.quantile(share).map(|seconds| format!("{:.3}", 1e3 * seconds))
+                };
                 let times = self.slowdown(system, op).filter(|_| system != System::Quorate);
                 let times = times.map(|times| format!(" ({})", ratio(times))).unwrap_or_default();
                 [cell(0.5).map_or("-".to_owned(), |median| median + &times), cell(0.99).unwrap_or("-".to_owned())]
@@ -95,7 +96,7 @@ impl Findings {
 
     fn rates(&self) -> String {
         let rows = self.operations().into_iter().filter_map(|op| {
-            let rate = |system| self.figure(system, op)?.per_second;
+            let rate = |system| self.measurement(system, op)?.per_second;
             let ours = rate(System::Quorate)?;
             let others = [System::Etcd, System::ZooKeeper].map(|other| {
                 rate(other).map_or("-".to_owned(), |theirs| format!("{theirs:.0} ({})", ratio(ours / theirs)))
@@ -108,10 +109,10 @@ impl Findings {
     /// Returns every sample as CSV, in seconds, shortest first.
     fn csv(&self) -> String {
         let mut text = String::from("system,what,seconds\n");
-        for figure in &self.figures {
-            for seconds in &figure.seconds {
+        for measurement in &self.measurements {
+            for seconds in &measurement.seconds {
                 // Writing to a String cannot fail.
-                let _ = writeln!(text, "{},\"{}\",{seconds:.6}", figure.system, figure.operation);
+                let _ = writeln!(text, "{},\"{}\",{seconds:.6}", measurement.system, measurement.operation);
             }
         }
         text

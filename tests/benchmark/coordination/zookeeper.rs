@@ -8,7 +8,7 @@ use tokio::{
     time::timeout,
 };
 
-use super::measure::{Figure, Operation, System};
+use super::measure::{Measurement, Operation, System};
 
 const PROGRAM: &str = include_str!("zookeeper.py");
 /// Debian's Python, which Debian's kazoo is installed for.
@@ -24,11 +24,11 @@ pub(super) fn is_installed() -> bool {
         && kazoo.is_ok_and(|status| status.success())
 }
 
-/// Measures ZooKeeper, and passes each figure to `on_figure`.
+/// Measures ZooKeeper, and passes each measurement to `on_measurement`.
 ///
 /// # Errors
 /// When the program cannot be run, or fails.
-pub(super) async fn measure(quick: bool, mut on_figure: impl FnMut(Figure)) -> Result<(), String> {
+pub(super) async fn measure(quick: bool, mut on_measurement: impl FnMut(Measurement)) -> Result<(), String> {
     let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
     let script = folder.path().join("zookeeper.py");
     std::fs::write(&script, PROGRAM).map_err(|error| error.to_string())?;
@@ -39,7 +39,7 @@ pub(super) async fn measure(quick: bool, mut on_figure: impl FnMut(Figure)) -> R
     let mut lines = BufReader::new(child.stdout.take().ok_or("no output")?).lines();
     let read = async {
         while let Some(line) = lines.next_line().await.map_err(|error| error.to_string())? {
-            on_figure(parse_figure(&line).ok_or_else(|| format!("cannot be read: {line}"))?);
+            on_measurement(parse_measurement(&line).ok_or_else(|| format!("cannot be read: {line}"))?);
         }
         let output = child.wait_with_output().await.map_err(|error| error.to_string())?;
         let stderr = String::from_utf8_lossy(&output.stderr);
@@ -48,14 +48,14 @@ pub(super) async fn measure(quick: bool, mut on_figure: impl FnMut(Figure)) -> R
     timeout(RUN_TIMEOUT, read).await.map_err(|_| "took too long".to_owned())?
 }
 
-fn parse_figure(line: &str) -> Option<Figure> {
+fn parse_measurement(line: &str) -> Option<Measurement> {
     let json: serde_json::Value = serde_json::from_str(line).ok()?;
     let (name, number) = json["what"].as_str()?.rsplit_once(' ').unwrap_or((json["what"].as_str()?, "0"));
     let number: usize = number.parse().unwrap_or(0);
     let operation = match name {
         "lock" => Operation::Lock(number),
         "hand-off" => Operation::HandOff(number as u64),
-        "bind" => Operation::Bind,
+        "bind" => Operation::ExclusiveBind,
         "double barrier" => Operation::DoubleBarrier(number),
         "fan-out" => Operation::FanOut(number),
         "expiry" => Operation::Expiry(number as u64),
@@ -63,5 +63,5 @@ fn parse_figure(line: &str) -> Option<Figure> {
         _ => return None,
     };
     let seconds = json["seconds"].as_array()?.iter().filter_map(serde_json::Value::as_f64).collect();
-    Some(Figure::new(System::ZooKeeper, operation, seconds, json["per_second"].as_f64()))
+    Some(Measurement::new(System::ZooKeeper, operation, seconds, json["per_second"].as_f64()))
 }

@@ -83,7 +83,7 @@ impl Fault {
 
 /// Runs one round with Quorate.
 pub(super) async fn quorate(case: Case) -> Loss {
-    let mut cluster = Plan::inside(Lab::new(SIZE, 1)).quorate().start();
+    let mut cluster = Plan::inside(Lab::new(SIZE, 1)).with_quorum().start();
     let victim = pick_victim(&cluster, case.leader).await;
     sleep(SETTLE_TIME).await;
     let before = cluster.quorum_all().await;

@@ -85,7 +85,7 @@ impl Group {
     pub(super) async fn start(store: Store) -> Result<Self, String> {
         match store {
             Store::Quorate | Store::Unary => {
-                let cluster = Plan::new(SIZE).quorate().start();
+                let cluster = Plan::new(SIZE).with_quorum().start();
                 cluster.quorum_all().await;
                 let holder = cluster.primary().await;
                 let other = cluster.agents().iter().find(|agent| agent.name() != holder).expect("there are three");

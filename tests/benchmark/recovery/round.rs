@@ -27,7 +27,7 @@ const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
 /// # Errors
 /// When the cluster does not behave as expected.
 pub(super) async fn run(case: Case, was_leader: bool) -> Result<Round, String> {
-    let mut cluster = Plan::inside(Lab::new(NODES, 1)).quorate().form().await;
+    let mut cluster = Plan::inside(Lab::new(NODES, 1)).with_quorum().form().await;
     cluster.quorum_all().await;
     let leader = cluster.primary().await;
     let others = cluster.others(&leader);

@@ -28,7 +28,7 @@ impl Agents {
     /// Starts `size` agents together, with the defaults. With `quorum`, they form a cluster with quorum.
     pub(crate) fn start(size: usize, quorum: bool) -> Self {
         let plan = Plan::inside(Lab::new(size, 1));
-        let plan = if quorum { plan.quorate() } else { plan };
+        let plan = if quorum { plan.with_quorum() } else { plan };
         let started = Instant::now();
         let cluster = plan.start();
         let counts: Vec<_> = (0..size).map(|_| MemberCounts::default()).collect();

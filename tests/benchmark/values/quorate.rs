@@ -19,7 +19,7 @@ pub(super) struct Cluster {
 impl Cluster {
     /// Starts the agents, and waits until they have quorum.
     pub(super) async fn start() -> Self {
-        let agents = Plan::new(MEMBERS).quorate().start();
+        let agents = Plan::new(MEMBERS).with_quorum().start();
         agents.quorum_all().await;
         let holder = agents.primary().await;
         let address = format!("http://{}", agents.agent(&holder).api());

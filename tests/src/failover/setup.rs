@@ -63,7 +63,7 @@ impl FailoverSetup {
         let lab = Lab::new(NODES + 1, 1);
         let mut plan = Plan::inside(lab);
         plan.specs().truncate(NODES);
-        let cluster = plan.quorate().flags(&QUICK_RETURN).flags(flags).form().await;
+        let cluster = plan.with_quorum().flags(&QUICK_RETURN).flags(flags).form().await;
         cluster.quorum_all().await;
         apply(cluster.agent("n1"), services).await.expect("the services can be applied");
         let probe = AddressProbe::start(cluster.lab(), NODES, ADDRESS);

@@ -97,7 +97,7 @@ async fn a15_removed_account_stays_removed_after_force_and_restore() {
 #[tokio::test]
 async fn service_reaches_an_agent_that_asks_for_client_certificates() {
     let (certificates, fixture, mut plan) =
-        (Certificates::new("ours"), ServiceFixture::default(), Plan::new(1).quorate());
+        (Certificates::new("ours"), ServiceFixture::default(), Plan::new(1).with_quorum());
     certificates.secure(plan.specs());
     let cluster = form(plan).await;
     let script = format!("echo $({} access whoami 2>&1); exec sleep 600", cli_program().display());
@@ -110,7 +110,7 @@ async fn service_reaches_an_agent_that_asks_for_client_certificates() {
 
 #[tokio::test]
 async fn backup_is_private_and_status_shows_a_trial_of_rules() {
-    let cluster = form(Plan::new(1).quorate()).await;
+    let cluster = form(Plan::new(1).with_quorum()).await;
     let n1 = cluster.agent("n1");
     let (cli, file) = (Cli::new([n1.socket()]), n1.spec().log.with_extension("backup"));
     cli.stdout(&["backup", file.to_str().unwrap()]).await;
@@ -123,7 +123,7 @@ async fn backup_is_private_and_status_shows_a_trial_of_rules() {
 
 #[tokio::test]
 async fn service_show_escapes_control_characters() {
-    let (cluster, fixture) = (form(Plan::new(1).quorate()).await, ServiceFixture::default());
+    let (cluster, fixture) = (form(Plan::new(1).with_quorum()).await, ServiceFixture::default());
     let service = v1::Service { description: "x\u{9b}31m red".into(), ..fixture.single("web") };
     define(&root(cluster.agent("n1")), service, false).await.unwrap();
     let output = cluster.cli(&["n1"]).stdout(&["service", "show", "web"]).await;
@@ -147,7 +147,7 @@ async fn watch_beyond_the_limit_of_its_account_names_the_limit() {
 
 #[tokio::test]
 async fn a15_no_account_takes_all_connections_and_root_always_has_one() {
-    let cluster = form(Plan::new(1).quorate().flags(&["--max-connections=40"])).await;
+    let cluster = form(Plan::new(1).with_quorum().flags(&["--max-connections=40"])).await;
     let n1 = cluster.agent("n1");
     apply(n1, RULES).await;
     let admin = root(n1);

@@ -26,7 +26,7 @@ async fn certificate_matches_by_san_or_key_but_not_common_name() {
         openssl pkey -in pinned.key -pubout -outform DER | sha256sum | head -c 64"#;
     let made = Command::new("sh").args(["-ec", script]).arg(certificates.ca()).current_dir(&folder).output().unwrap();
     assert!(made.status.success(), "{made:?}");
-    let mut plan = Plan::new(1).quorate();
+    let mut plan = Plan::new(1).with_quorum();
     certificates.secure(plan.specs());
     let cluster = form(plan).await;
     let (n1, hash) = (cluster.agent("n1"), String::from_utf8(made.stdout).unwrap());
@@ -96,7 +96,7 @@ mod as_root {
 
     #[tokio::test]
     async fn local_users_are_known_over_the_socket_and_over_tcp() {
-        let mut plan = Plan::new(2).quorate();
+        let mut plan = Plan::new(2).with_quorum();
         let spec = &mut plan.specs()[0];
         spec.flags.push(format!("--api-socket={}/api.sock", spec.data.display()));
         let cluster = form(plan).await;

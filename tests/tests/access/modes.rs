@@ -77,7 +77,7 @@ async fn refused_calls(clients: &[(&str, Client)]) -> BTreeSet<(String, String)>
 
 #[tokio::test]
 async fn a3_a4_open_mode_allows_and_reports_what_enforced_refuses() {
-    let cluster = form(Plan::new(3).quorate()).await;
+    let cluster = form(Plan::new(3).with_quorum()).await;
     let [n1, n2, n3] = ["n1", "n2", "n3"].map(|name| cluster.agent(name));
     apply(n1, RULES).await;
     let clients =
@@ -100,7 +100,7 @@ async fn a3_a4_open_mode_allows_and_reports_what_enforced_refuses() {
 
 #[tokio::test]
 async fn a5_nobody_locks_themselves_out() {
-    let cluster = form(Plan::new(1).quorate()).await;
+    let cluster = form(Plan::new(1).with_quorum()).await;
     let n1 = cluster.agent("n1");
     let before = root(n1).backup().await.unwrap();
     apply(n1, RULES).await;
@@ -120,7 +120,7 @@ async fn a5_nobody_locks_themselves_out() {
 
 #[tokio::test]
 async fn a_trial_ends_although_the_leader_that_started_it_is_gone() {
-    let mut cluster = form(Plan::new(3).quorate()).await;
+    let mut cluster = form(Plan::new(3).with_quorum()).await;
     let leader = cluster.primary().await;
     root(cluster.agent(&leader)).set_access_mode(AccessMode::Enforced, Some(Duration::from_secs(2))).await.unwrap();
     cluster.agent_mut(&leader).sigkill();
@@ -134,7 +134,7 @@ async fn a_trial_ends_although_the_leader_that_started_it_is_gone() {
 
 #[tokio::test]
 async fn a15_guarded_mode_limits_key_to_rights_of_its_account() {
-    let cluster = form(Plan::new(1).quorate().flags(&["--access-mode=guarded"])).await;
+    let cluster = form(Plan::new(1).with_quorum().flags(&["--access-mode=guarded"])).await;
     let n1 = cluster.agent("n1");
     apply(n1, &format!("{RULES}accounts.monitor.may = ['see']")).await;
     client(n1, "alice").await.put_value("secret/a", "1").await.unwrap();
@@ -155,7 +155,7 @@ mod as_root {
 
     #[tokio::test]
     async fn guarded_checks_only_calls_that_need_root_or_define() {
-        let cluster = form(Plan::new(1).quorate().flags(&["--access-mode=guarded"])).await;
+        let cluster = form(Plan::new(1).with_quorum().flags(&["--access-mode=guarded"])).await;
         let n1 = cluster.agent("n1");
         n1.client().set_access_mode(AccessMode::Open, None).await.unwrap();
         with_key(n1, "the-token-of-a-proxy").backup().await.unwrap();

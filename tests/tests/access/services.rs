@@ -155,7 +155,7 @@ async fn a15_participant_needs_operate_to_make_recovery_wait() {
 #[tokio::test]
 async fn a12_node_setting_restricts_service_users() {
     let fixture = ServiceFixture::default();
-    let cluster = form(Plan::new(1).quorate().flags(&["--service-user=nobody"])).await;
+    let cluster = form(Plan::new(1).with_quorum().flags(&["--service-user=nobody"])).await;
     let root = root(cluster.agent("n1"));
     define(&root, fixture.single("system"), false).await.unwrap();
     define(&root, service(&fixture, "web", "nobody", ""), false).await.unwrap();
@@ -169,7 +169,7 @@ async fn a12_node_setting_restricts_service_users() {
 
 #[tokio::test]
 async fn web_page_needs_rights_for_changes_even_in_open_mode() {
-    let cluster = form(Plan::new(1).quorate()).await;
+    let cluster = form(Plan::new(1).with_quorum()).await;
     let n1 = cluster.agent("n1");
     apply(n1, RULES).await;
     let action =

@@ -251,7 +251,7 @@ async fn a8_spaces_survive_restart_damaged_copy_and_restore() {
     cluster.restart(&["n1", "n2"]);
     denied(with_key(cluster.agent("n4"), &bob).value("secret/a").await);
 
-    let mut plan = Plan::new(1).quorate();
+    let mut plan = Plan::new(1).with_quorum();
     plan.specs()[0].cluster.clone_from(&cluster.agent("n1").spec().cluster);
     let new = form(plan).await;
     root(new.agent("n1")).restore(&backup, Some(&uid), false).await.unwrap();

@@ -1,9 +1,10 @@
-//! Tests of `quorate status` on unhealthy clusters.
+//! Tests of `quorate status` on unhealthy clusters, and of `quorate top`.
 
 use quorate_tests::{Cli, MAX_WAIT, Plan, free_address, services::LONG_TIMEOUTS, wait_for};
 use serde_json::Value;
 
 /// The old majority comes back after the cluster was formed anew without it: both have quorum.
+/// `--check` then exits with 11, the code for any problem other than a lack of quorum.
 #[tokio::test]
 async fn status_detects_two_clusters_with_one_name() {
     let mut cluster = Plan::new(3).flags(&LONG_TIMEOUTS).form_quorate().await;

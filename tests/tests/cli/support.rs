@@ -7,7 +7,7 @@ use tokio::task::JoinHandle;
 
 /// Starts a cluster of one node.
 pub async fn single_node() -> (Cluster, Cli) {
-    let cluster = Plan::new(1).quorate().form().await;
+    let cluster = Plan::new(1).with_quorum().form().await;
     let cli = cluster.cli(&["n1"]);
     cli.wait_for_success(&["value", "count"]).await;
     (cluster, cli)

@@ -136,7 +136,7 @@ async fn the_file_of_a_later_version_is_refused() {
 
 #[tokio::test]
 async fn second_agent_on_same_folder_is_refused() {
-    let mut cluster = Plan::new(3).quorate().flags(&LONG_TIMEOUTS).start();
+    let mut cluster = Plan::new(3).with_quorum().flags(&LONG_TIMEOUTS).start();
     let epoch = cluster.quorum_all().await;
     let probe = Probe::start(&cluster);
     let folder = cluster.agent("n3").spec().data.clone();

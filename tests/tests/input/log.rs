@@ -8,7 +8,7 @@ use rustix::fs::{CWD, Mode, mkfifoat};
 
 #[tokio::test]
 async fn full_log_pipe_only_drops_lines() {
-    let mut plan = Plan::new(1).quorate().flags(&LONG_TIMEOUTS).flags(&["--log-level=trace"]);
+    let mut plan = Plan::new(1).with_quorum().flags(&LONG_TIMEOUTS).flags(&["--log-level=trace"]);
     let spec = &mut plan.specs()[0];
     let pipe = spec.data.with_extension("pipe");
     mkfifoat(CWD, &pipe, Mode::RWXU).unwrap();

@@ -81,7 +81,7 @@ async fn u5_random_returns_disturb_nobody() {
 
 impl Machines {
     async fn new(rng: Rng) -> Self {
-        let plan = || Plan::new(NODES.len()).quorate().flags(&LONG_TIMEOUTS).flags(&["--damping-min", "1s"]);
+        let plan = || Plan::new(NODES.len()).with_quorum().flags(&LONG_TIMEOUTS).flags(&["--damping-min", "1s"]);
         let mut foreign = plan().start_with_quorum().await;
         foreign.kill(&NODES);
         let mut plan = plan();

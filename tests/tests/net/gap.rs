@@ -104,7 +104,7 @@ fn voter_count(size: usize) -> usize {
 
 impl ProbedCluster {
     async fn start(size: usize) -> Self {
-        let plan = Plan::inside(Lab::new(size, 2)).quorate().flags(&FAST_RETURN_FLAGS);
+        let plan = Plan::inside(Lab::new(size, 2)).with_quorum().flags(&FAST_RETURN_FLAGS);
         let is_soak = soak_duration().is_some();
         let (plan, pause) = if is_soak { (plan, 600) } else { (plan.flags(&LONG_TIMEOUTS), 2_300) };
         let cluster = plan.start_with_quorum().await;

@@ -122,7 +122,7 @@ async fn start_with_mtu_black_hole(together: &[&str]) -> (FaultScenario, Session
 /// repeatedly.
 #[tokio::test]
 async fn q5_high_latency_keeps_quorum_and_logs_little() {
-    let cluster = Plan::inside(Lab::new(3, 1)).quorate().form().await;
+    let cluster = Plan::inside(Lab::new(3, 1)).with_quorum().form().await;
     let (delay, jitter) = (Duration::from_millis(60), Duration::from_millis(10));
     let latency = Impairment { delay, jitter, ..Impairment::default() };
     (1..=3).for_each(|node| cluster.lab().impair_everywhere(node, [latency; 2]));

@@ -16,7 +16,7 @@ use super::FAST_RETRY_FLAGS;
 const SETTLE_FRAMES: u64 = 30;
 
 async fn start_probed(plan: Plan) -> (Cluster, Probe) {
-    let cluster = plan.quorate().flags(&FAST_RETRY_FLAGS).start_with_quorum().await;
+    let cluster = plan.with_quorum().flags(&FAST_RETRY_FLAGS).start_with_quorum().await;
     let probe = Probe::start(&cluster);
     (cluster, probe)
 }

@@ -56,7 +56,7 @@ async fn c5_a_rolling_restart_paced_by_grpc_health_survives_a_late_network() {
 #[tokio::test]
 async fn c5_first_node_is_ready_alone_but_isolated_new_disk_is_not() {
     let mut cluster =
-        Plan::inside(Lab::new(3, 1)).quorate().flags(&FAST_RETRY_FLAGS).start_without(&["n1", "n2", "n3"]);
+        Plan::inside(Lab::new(3, 1)).with_quorum().flags(&FAST_RETRY_FLAGS).start_without(&["n1", "n2", "n3"]);
     for name in ["n1", "n2", "n3"] {
         cluster.agent_mut(name).restart();
         wait_until(format!("{name} to be ready"), async || cluster.agent(name).is_ready().await).await;

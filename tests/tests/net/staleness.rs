@@ -40,7 +40,7 @@ fn requiring_quorum<T>(message: T) -> Request<T> {
 }
 
 async fn start_cluster(lab: Lab) -> Cluster {
-    let cluster = Plan::inside(lab).quorate().flags(&FAST_RETRY_FLAGS).start();
+    let cluster = Plan::inside(lab).with_quorum().flags(&FAST_RETRY_FLAGS).start();
     for agent in cluster.agents() {
         wait_until("readiness", async || agent.is_ready().await).await;
     }

@@ -106,7 +106,7 @@ async fn a_leader_that_leaves_hands_over_first() {
 
 #[tokio::test]
 async fn cluster_forms_only_with_expected_nodes() {
-    let mut cluster = Plan::new(3).quorate().start_without(&["n3"]);
+    let mut cluster = Plan::new(3).with_quorum().start_without(&["n3"]);
     cluster.agree(&["n1", "n2"]).await;
     let quorum = cluster.quorum("n1").await;
     assert_eq!(quorum.reason(), QuorumReason::NotFormed, "{quorum:?}");

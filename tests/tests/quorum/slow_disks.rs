@@ -9,7 +9,7 @@ const SYNC_TIME: Duration = Duration::from_millis(50);
 
 #[tokio::test]
 async fn q5_cluster_on_slow_disks_gains_and_regains_quorum() {
-    let mut plan = Plan::new(3).quorate();
+    let mut plan = Plan::new(3).with_quorum();
     plan.specs().iter_mut().for_each(|spec| slow_disk(spec, SYNC_TIME));
     let mut cluster = plan.start();
     let before = cluster.quorum_all().await;

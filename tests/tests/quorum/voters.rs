@@ -28,7 +28,7 @@ fn pinned(names: &[&str]) -> SetVotersRequest {
 /// Two machines, n1 and n2, and a witness, n3: whichever is killed, the other two go on, and the witness does not lead.
 #[tokio::test]
 async fn two_machines_and_witness_survive_any_kill() {
-    let mut plan = Plan::new(3).quorate().flags(&FAST_REPLACEMENT_FLAGS);
+    let mut plan = Plan::new(3).with_quorum().flags(&FAST_REPLACEMENT_FLAGS);
     plan.specs()[2].flags.extend(["--vote", "witness"].map(str::to_owned));
     let mut cluster = plan.start();
     let mut epoch = cluster.quorum_all().await;

@@ -56,7 +56,7 @@ fn start() -> Vec<Site> {
         let next = ParentConfig { table: "above.above", cluster: WORLD, expected: 3 };
         let text = level.toml(site, &continent_address, &neighbours, "auto")
             + &next.toml(continent, &world_address, &world_addresses, "auto");
-        let mut plan = Plan::new(1).flags(&LONG_TIMEOUTS).quorate();
+        let mut plan = Plan::new(1).flags(&LONG_TIMEOUTS).with_quorum();
         plan.specs()[0].configure(&text);
         continent_addresses.push((continent, continent_address));
         world_addresses.push(world_address);

@@ -17,13 +17,14 @@ use quorate_tls::{Pair, Subject};
 
 use crate::support::{OWN_AUTHORITY, admit, start_first_node};
 
+/// In the released format of access rules, `shows` lists the credentials that identify an account, `may` its rights.
 const ACCOUNTS: &str = "accounts.monitor.may = ['see']\naccounts.app = { shows = ['dns:app'], may = ['see'] }";
 
 fn path_str(path: &Path) -> &str {
     path.to_str().unwrap()
 }
 
-/// Enforces [`ACCOUNTS`]. Returns a key of `monitor`.
+/// Enforces [`ACCOUNTS`]. Returns the bearer secret of an access key of `monitor`.
 async fn enforce(agent: &Agent) -> String {
     let (cli, file) = (Cli::new([agent.socket()]), agent.spec().log.with_extension("rules"));
     fs::write(&file, ACCOUNTS).unwrap();
@@ -45,8 +46,8 @@ async fn is_served(options: ClientOptions) -> bool {
 async fn config_check_accepts_usable_files_and_explains_others() {
     let certificates = Certificates::new("ours");
     let (pair, file) = (certificates.node("n1"), certificates.ca().with_extension("toml"));
-    let check = async |Pair { certificate, key }: &Pair| {
-        let tls = format!("certificate = {certificate:?}, key = {key:?}, ca = {:?}", certificates.ca());
+    let check = async |Pair { certificate, key: private_key }: &Pair| {
+        let tls = format!("certificate = {certificate:?}, key = {private_key:?}, ca = {:?}", certificates.ca());
         fs::write(&file, format!("cluster = 't'\nnode_name = 'n1'\ntls.peer = {{ {tls} }}\n")).unwrap();
         quorated(&["config", "check", path_str(&file)]).await
     };
@@ -94,27 +95,28 @@ async fn a16_member_with_a_certificate_of_a_removed_ca_is_reported() {
 
 #[tokio::test]
 async fn one_port_serves_keys_and_certificates() {
-    let (certificates, plan) = (Certificates::new("ours"), Plan::new(1).quorate());
+    let (certificates, plan) = (Certificates::new("ours"), Plan::new(1).with_quorum());
     let mut plan = plan.flags(&LONG_TIMEOUTS).flags(&["--api-tls-require-certificate=off"]);
     certificates.secure(plan.specs());
     let cluster = plan.start_with_quorum().await;
     let n1 = cluster.agent("n1");
-    let (key, anonymous) = (enforce(n1).await, options(n1, TlsOptions::new(certificates.ca())));
-    assert!(is_served(anonymous.clone().key(&key)).await);
+    let (secret, anonymous) = (enforce(n1).await, options(n1, TlsOptions::new(certificates.ca())));
+    assert!(is_served(anonymous.clone().key(&secret)).await);
     assert!(is_served(options(n1, certificates.client("app"))).await);
     assert!(!is_served(anonymous).await);
 }
 
 #[tokio::test]
 async fn a16_own_ca_serves_api_and_manages_client_certificates() {
-    let plan = Plan::new(1).quorate().flags(&LONG_TIMEOUTS).flags(&[OWN_AUTHORITY, "--api-tls-authority=cluster"]);
+    let plan = Plan::new(1).with_quorum().flags(&LONG_TIMEOUTS).flags(&[OWN_AUTHORITY, "--api-tls-authority=cluster"]);
     let cluster = plan.start_with_quorum().await;
     let n1 = cluster.agent("n1");
-    let (key, root) = (enforce(n1).await, Cli::new([n1.socket()]));
+    let (secret, root) = (enforce(n1).await, Cli::new([n1.socket()]));
     let [ca, pem] = ["ca", "pem"].map(|extension| n1.spec().log.with_extension(extension));
     fs::write(&ca, root.stdout(&["node", "ca"]).await).unwrap();
-    wait_until("the API to speak TLS", async || is_served(options(n1, TlsOptions::new(&ca)).key(&key)).await).await;
+    wait_until("the API to speak TLS", async || is_served(options(n1, TlsOptions::new(&ca)).key(&secret)).await).await;
 
+    // In these answers, "key" is the record of the certificate, which is revoked like an access key.
     let created = root.json(&["access", "certificate", "create", "app", path_str(&pem), "--ttl=30s"]).await;
     let app = Client::new(options(n1, TlsOptions::new(&ca).certificate(&pem, &pem))).unwrap();
     app.view().await.unwrap();
@@ -144,7 +146,7 @@ async fn readmit_reports_that_invitation_is_needed() {
     let cli = cluster.cli(&["n1"]);
     cli.stdout(&["evict", "n4", "--reason=test", "--yes"]).await;
     let client = cluster.agent("n1").client();
-    wait_until("the revocation", async || client.admission().await.is_ok_and(|all| all.keys.len() == 1)).await;
+    wait_until("the revocation", async || client.admission().await.is_ok_and(|nodes| nodes.keys.len() == 1)).await;
     let output = cli.run(&["readmit", "n4"]).await;
     assert!(output.code == 0 && format!("{output:?}").contains("quorate node invite n4"), "{output:?}");
 }

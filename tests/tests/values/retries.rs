@@ -40,7 +40,7 @@ async fn c1_duplicate_of_a_failed_request_fails_after_a_restart_too() {
 
 #[tokio::test]
 async fn c1_first_read_after_majority_loss_shows_write_outcome() {
-    let mut cluster = quorate_tests::Plan::new(3).quorate().start_with_quorum().await;
+    let mut cluster = quorate_tests::Plan::new(3).with_quorum().start_with_quorum().await;
     put_all(&client(&cluster), ["other"], b"1").await;
     let leader = cluster.primary().await;
     let others: Vec<_> = cluster.others(&leader).into_iter().map(str::to_owned).collect();

@@ -12,7 +12,7 @@ use tonic::{Status, Streaming, transport::Channel};
 pub const MIB: usize = 1024 * 1024;
 
 pub fn plan(size: usize) -> Plan {
-    Plan::new(size).quorate().flags(&LONG_TIMEOUTS)
+    Plan::new(size).with_quorum().flags(&LONG_TIMEOUTS)
 }
 
 /// Returns a client whose timeout lets busy disks write large values.

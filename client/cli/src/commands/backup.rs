@@ -22,7 +22,7 @@ const MAX_ATTEMPTS: usize = 3;
 /// A backup that was written.
 struct WrittenBackup {
     bytes: u64,
-    /// The summary, if the backup is stale.
+    /// The summary, if the backup is stale: its agent could not confirm with a quorum that it had the latest changes.
     stale: Option<Summary>,
 }
 
@@ -62,6 +62,7 @@ pub fn verify(mut out: Output, path: &Path) -> Result<(), Failure> {
         out.warn("stale_backup", text::STALE_WARNING);
     }
     if summary.value_count.is_none() {
+        // The released key names the effect: a restore of a backup without values keeps the cluster's values.
         out.warn("values_kept", text::NO_VALUES_WARNING);
     }
     let verified = json::VerifiedBackup::from(summary);

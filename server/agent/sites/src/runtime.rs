@@ -1,5 +1,6 @@
-//! A separate runtime for the consensus of a seat. That consensus waits for the values of the cluster below, and must
-//! not block the consensus there.
+//! A separate runtime for the consensus of a seat: the node that represents this agent's cluster (the cluster below)
+//! in a cluster of clusters. The seat's replicated log is stored in the durable values of the cluster below, so it
+//! waits for the consensus there, and must not block it.
 
 use std::io;
 
@@ -32,7 +33,7 @@ impl SeatRuntime {
 
 impl Drop for SeatRuntime {
     fn drop(&mut self) {
-        // Tasks that still wait for the cluster below notice that the leadership has ended.
+        // Tasks that still wait for the cluster below notice that this agent no longer leads it.
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
         }

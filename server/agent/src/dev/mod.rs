@@ -1,4 +1,4 @@
-//! `quorated dev`: a cluster of real agents on this machine, to try things out.
+//! `quorated dev`: a cluster of real agents on this machine, to try things out. Each *site* is one such cluster.
 //!
 //! Every node is a process of this same program, configured only by flags. This module starts, watches and stops the
 //! nodes, and queries their views as any client would. The kernel kills the nodes when this process ends for any

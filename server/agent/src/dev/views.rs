@@ -18,7 +18,7 @@ use tonic::{
     transport::{Channel, Endpoint},
 };
 
-/// Time after a view within which quorum is expected. After that, a lack of quorum is a failure.
+/// How long an agreed view may lack quorum before that is reported as a failure.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Nodes that are to agree on one view.
@@ -26,9 +26,9 @@ const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
 pub(super) struct Group {
     /// Name of the group, when there are several.
     pub(super) name: String,
-    /// The nodes: name, member name and API address of each.
+    /// For each node: its name, the name that stands for it in the view (its site's, at `level`), and its API address.
     pub(super) nodes: Vec<(String, String, SocketAddr)>,
-    /// The level to query; none for the nodes' own cluster.
+    /// Name of the cluster of clusters to query, sent as `quorate-at`; none for the nodes' own cluster.
     pub(super) level: Option<&'static str>,
 }
 
@@ -57,14 +57,15 @@ pub(super) async fn follow(
     // Poll quickly during a change, but not so fast that polling becomes the load.
     let interval =
         Duration::from_millis(50).max(Duration::from_millis(10) * u32::try_from(clients.len()).unwrap_or(50));
-    let (mut last, mut since) = (None, Instant::now());
+    // The wait starts anew at each poll that finds no agreed view, or one with quorum.
+    let (mut last, mut wait_start) = (None, Instant::now());
     while !sender.is_closed() {
         let expected = running.borrow_and_update().clone();
         let mut current = agreed_view(&clients, &expected, level).await;
         match &current {
-            Some(view) if view.no_quorum_reason.is_some() && since.elapsed() < QUORUM_TIMEOUT => current = None,
+            Some(view) if view.no_quorum_reason.is_some() && wait_start.elapsed() < QUORUM_TIMEOUT => current = None,
             Some(view) if view.no_quorum_reason.is_some() => {}
-            _ => since = Instant::now(),
+            _ => wait_start = Instant::now(),
         }
         let pause = if current.is_some() && current == last { interval * 5 } else { interval };
         if let Some(view) = current.filter(|view| last.as_ref() != Some(view)) {

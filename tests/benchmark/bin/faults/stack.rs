@@ -55,7 +55,8 @@ impl Stack {
         let data = init_database(bin_dir)?;
         let mut plan = Plan::inside(Lab::new(CLIENT_NODE, 2));
         plan.specs().truncate(NODES.len());
-        let cluster = plan.quorate().flags(&["--damping-min=1s", "--damping-max=2s", "--redial-max=1s"]).form().await;
+        let cluster =
+            plan.with_quorum().flags(&["--damping-min=1s", "--damping-max=2s", "--redial-max=1s"]).form().await;
         cluster.quorum_all().await;
         let stage = ServiceFixture::default();
         apply(cluster.agent("n1"), services(&stage, bin_dir, data.path())).await?;

@@ -19,21 +19,21 @@ const MAX_CONCURRENT_CALLS: usize = 4;
 /// Serves calls until the transport ends.
 pub(super) async fn serve(issuer: &Issuer, handle: &Handle, calls: mpsc::Receiver<AdmissionCall>) {
     let throttle = &Throttle::default();
-    let serve = |AdmissionCall { request, node, remote, reply: answer }| async move {
-        let outcome = match (request.kind, node) {
+    let serve = |AdmissionCall { request, node: caller, remote, reply: answer }| async move {
+        let outcome = match (request.kind, caller) {
             (Some(Kind::Join(request)), _) => {
-                let node = request.node.clone();
+                let joiner = request.node.clone();
                 let author = Author {
-                    account: format!("node:{node}"),
+                    account: format!("node:{joiner}"),
                     credential: "invitation".into(),
                     address: remote.to_string(),
-                    node: issuer.me.to_string(),
+                    node: issuer.me.to_string(), // The node that received the request.
                     // The invitation allows this change, whatever the access rules are.
                     rules_revision: u64::MAX,
                 };
                 let outcome = ask(handle, None, Kind::Join(request), Some(author)).await;
                 match outcome {
-                    Ok(_) => tracing::info!(node, %remote, "an invitation admitted a node"),
+                    Ok(_) => tracing::info!(node = joiner, %remote, "an invitation admitted a node"),
                     Err(why) if refusal::is_transient(why) => {}
                     Err(why) => {
                         let should_warn = throttle.should_log_each(&remote.to_string(), why.as_str_name());
@@ -42,7 +42,9 @@ pub(super) async fn serve(issuer: &Issuer, handle: &Handle, calls: mpsc::Receive
                 }
                 outcome
             }
-            (Some(Kind::AuthorityKey(generation)), Some(node)) => share_key(issuer, handle, &node, generation).await,
+            (Some(Kind::AuthorityKey(generation)), Some(caller)) => {
+                share_key(issuer, handle, &caller, generation).await
+            }
             _ => Err(Refusal::BadRequest),
         };
         // The caller may have given up.
@@ -51,14 +53,15 @@ pub(super) async fn serve(issuer: &Issuer, handle: &Handle, calls: mpsc::Receive
     ReceiverStream::new(calls).for_each_concurrent(MAX_CONCURRENT_CALLS, serve).await;
 }
 
-/// Gives the key of the CA to a voter that the log names as its holder.
-async fn share_key(issuer: &Issuer, handle: &Handle, node: &str, generation: u64) -> AdmissionResult {
+/// Gives the key of the CA to a voter that the log names as its holder. Any other caller gets the transient
+/// `NotReady`, since this node's copy of the log may only be behind the caller's.
+async fn share_key(issuer: &Issuer, handle: &Handle, caller: &str, generation: u64) -> AdmissionResult {
     let voters = handle.quorum().await.map_err(|_| Refusal::Unavailable)?.voters;
     let registry = issuer.registry();
     let is_allowed = registry.generation == generation
-        && registry.holders.iter().any(|holder| holder == node)
-        && voters.iter().any(|voter| voter.name.as_str() == node)
-        && !issuer.credentials.evicted().contains(node);
+        && registry.holders.iter().any(|holder| holder == caller)
+        && voters.iter().any(|voter| voter.name.as_str() == caller)
+        && !issuer.credentials.evicted().contains(caller);
     let authority_key = issuer.keys.current(&registry).filter(|_| is_allowed).ok_or(Refusal::NotReady)?;
     Ok(AdmissionAnswer { authority_key, ..AdmissionAnswer::default() })
 }

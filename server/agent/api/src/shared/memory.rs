@@ -19,11 +19,11 @@ const PAGE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The memory that calls may hold.
 #[derive(Debug)]
 pub struct MemoryBudget {
-    /// Budget for all accepted changes.
-    accepted: Semaphore,
-    accepted_limit: usize,
+    /// Budget for all large changes under way, including those that still wait for `replicating_bytes`.
+    admitted_bytes: Semaphore,
+    admitted_limit: usize,
     /// Budget for the changes that are passing through the log, which makes several copies of each.
-    active: Semaphore,
+    replicating_bytes: Semaphore,
     pages: Arc<Semaphore>,
 }
 
@@ -35,30 +35,32 @@ impl MemoryBudget {
             (memory_limit / divisor).clamp(quorate_core::values::MAX_CHANGE_BYTES, Semaphore::MAX_PERMITS)
         };
         Self {
-            accepted: Semaphore::new(share(8)),
-            accepted_limit: share(8),
-            active: Semaphore::new(share(64)),
+            admitted_bytes: Semaphore::new(share(8)),
+            admitted_limit: share(8),
+            replicating_bytes: Semaphore::new(share(64)),
             pages: Arc::new(Semaphore::new(memory_limit.div_ceil(MEMORY_PER_PAGE))),
         }
     }
 
     /// Waits for a permit for one page of a list or snapshot. The permit lasts until the result is dropped.
+    /// `None` means that the wait timed out: the caller goes ahead without a permit.
     pub async fn admit_page(&self) -> Option<OwnedSemaphorePermit> {
         timeout(PAGE_TIMEOUT, self.pages.clone().acquire_owned()).await.ok()?.ok()
     }
 
     /// Waits for permits for a change of `bytes`. They last until the result is dropped.
+    /// `Ok(None)` means that the change is small, and needs none.
     ///
     /// # Errors
     /// [`ApiError::LimitReached`] if too many bytes wait already.
-    pub async fn admit(&self, bytes: usize) -> Result<Option<[SemaphorePermit<'_>; 2]>, ApiError> {
+    pub async fn admit_change(&self, bytes: usize) -> Result<Option<[SemaphorePermit<'_>; 2]>, ApiError> {
         if bytes < SMALL_CHANGE_BYTES {
             return Ok(None);
         }
         let full =
-            || ApiError::LimitReached { resource: "bytes of changes under way", limit: Some(self.accepted_limit) };
-        let accepted = self.accepted.try_acquire_many(bytes as u32).map_err(|_| full())?;
-        Ok(Some([accepted, self.active.acquire_many(bytes as u32).await.map_err(|_| full())?]))
+            || ApiError::LimitReached { resource: "bytes of changes under way", limit: Some(self.admitted_limit) };
+        let admitted = self.admitted_bytes.try_acquire_many(bytes as u32).map_err(|_| full())?;
+        Ok(Some([admitted, self.replicating_bytes.acquire_many(bytes as u32).await.map_err(|_| full())?]))
     }
 }
 
@@ -71,9 +73,10 @@ mod tests {
     #[test]
     fn d5_budget_delays_then_refuses_only_large_changes() {
         let memory = MemoryBudget::new(32 << 20);
-        let (first, mut second) = (memory.admit(2 << 20).now_or_never(), Box::pin(memory.admit(2 << 20)));
+        let admit = |bytes| memory.admit_change(bytes);
+        let (first, mut second) = (admit(2 << 20).now_or_never(), Box::pin(admit(2 << 20)));
         assert!(matches!(first, Some(Ok(_))) && second.as_mut().now_or_never().is_none());
-        assert!(matches!([1 << 20, 100].map(|bytes| memory.admit(bytes).now_or_never()), [Some(Err(_)), Some(Ok(_))]));
+        assert!(matches!([1 << 20, 100].map(|bytes| admit(bytes).now_or_never()), [Some(Err(_)), Some(Ok(_))]));
         drop(first);
         assert!(matches!(second.now_or_never(), Some(Ok(_))));
     }

@@ -51,7 +51,7 @@ impl Caller {
         if write.change.needs_history() || !self.is_feature_in_use(Features::VALUE_HISTORY) {
             Box::pin(self.start_value_history(write.change.needs_history())).await?;
         }
-        let _memory = self.memory.admit(write.change.bytes()).await?;
+        let _memory = self.memory.admit_change(write.change.bytes()).await?;
         let age = age.saturating_add(started.elapsed());
         // A backup can have the effect of the first attempt, but lacks its response.
         write.change.is_late =

@@ -1,4 +1,8 @@
 //! Converts the messages between coordination layers to and from protobuf.
+//!
+//! The schema keeps its released names: `CoordinationTalk` is a message, `sure_revision` is `committed`, `least_number`
+//! is `first_pending`, and `HeldRevision` confirms entries. `Recall` asks what a node has of the log, and `Memory` is
+//! the answer. `pair` means that sender and receiver alone are a majority, so entries are committed on receipt.
 
 mod common;
 mod record;
@@ -43,13 +47,13 @@ pub(super) fn message_out(message: &CoordinationMessage) -> pb::CoordinationTalk
         CoordinationMessage::Entries(batch) => (&batch.epoch, Kind::Entries(batch_out(batch))),
         CoordinationMessage::Held { epoch, revision } => (epoch, Kind::HeldRevision(revision.0)),
         CoordinationMessage::Snapshot(piece) => (&piece.epoch, Kind::Piece(piece_out(piece))),
-        CoordinationMessage::Ask { epoch, first_pending: least, requests } => {
+        CoordinationMessage::Ask { epoch, first_pending, requests } => {
             let convert = |(number, request): &(u64, _)| pb::NumberedRequest {
                 number: *number,
                 request: Some(request::request_out(request)),
             };
             let requests = requests.iter().map(convert).collect();
-            (epoch, Kind::Ask(pb::Ask { least_number: *least, requests }))
+            (epoch, Kind::Ask(pb::Ask { least_number: *first_pending, requests }))
         }
         CoordinationMessage::Answers { epoch, denials } => {
             let convert = |(number, revision, denial): &(u64, Revision, _)| pb::NumberedAnswer {

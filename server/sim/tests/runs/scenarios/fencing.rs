@@ -14,12 +14,12 @@ use quorate_sim::{
 use crate::common::{S, assert_no_violation, drain, expect, run_services, with_quorum};
 
 /// Returns a cluster in which host 0 runs storage with fencing, and a service that needs it.
-fn with_storage(seed: u64, hosts: usize, has_agent: bool, has_watchdog: bool) -> World {
+fn with_storage(seed: u64, hosts: usize, has_fence_device: bool, has_watchdog: bool) -> World {
     let mut world = with_quorum(seed, hosts);
     let (mut storage, user) = (world.script_service(0, None), world.script_service(1, Some(0)));
     storage.safeguards =
         Safeguards { fencing: Fencing::Required, fence_on_stop_failure: true, ..Safeguards::default() };
-    assert!(world.install_fencing(has_agent, has_watchdog));
+    assert!(world.install_fencing(has_fence_device, has_watchdog));
     run_services(&mut world, vec![storage, user], 2);
     world
 }
@@ -28,15 +28,17 @@ fn has_moved(world: &World) -> bool {
     world.instances().iter().filter(|(host, ..)| *host != 0).count() == 2
 }
 
-fn cut_off_stuck(world: &mut World) {
+/// Cuts off host 0, whose storage instance then cannot end until the power fails.
+fn cut_off_with_stuck_storage(world: &mut World) {
     world.fencing.stuck.insert(0);
     Fault::Split(vec![0]).apply(world);
 }
 
+/// The checker of F1 fails the run if storage starts elsewhere while it still runs on host 0.
 #[test]
 fn f1_without_devices_failover_waits_for_node_report() {
     let mut world = with_storage(1, 3, false, false);
-    cut_off_stuck(&mut world);
+    cut_off_with_stuck_storage(&mut world);
     world.run_for(S * 30);
     world.crash(0);
     world.heal();
@@ -50,7 +52,7 @@ fn f1_without_devices_failover_waits_for_node_report() {
 fn f1_a_forced_cluster_neither_fences_nor_starts_storage() {
     let mut world = with_storage(1, 3, true, false);
     world.power_off(2);
-    cut_off_stuck(&mut world);
+    cut_off_with_stuck_storage(&mut world);
     world.run_for(S * 10);
     world.force_cluster(1);
     world.run_for(S * 90);
@@ -59,11 +61,12 @@ fn f1_a_forced_cluster_neither_fences_nor_starts_storage() {
     assert!(world.hosts[0].node.is_some() && world.runners.of(1).is_empty());
 }
 
+/// The executor is the member calling the fence device. The checker of F2 fails the run if it goes on without quorum.
 #[test]
 fn f2_an_executor_without_quorum_cancels_its_job() {
     let mut world = with_storage(2, 3, true, false);
     world.fencing.fault = Some(Hangs);
-    cut_off_stuck(&mut world);
+    cut_off_with_stuck_storage(&mut world);
     world.run_for(S * 6);
     Fault::Split(vec![1]).apply(&mut world);
     world.run_for(S * 10);
@@ -75,7 +78,7 @@ fn f3_a_faulty_device_gives_no_proof_until_it_is_repaired() {
     for fault in [IgnoresOff, Fails, Hangs] {
         let mut world = with_storage(3, 3, true, false);
         world.fencing.fault = Some(fault);
-        cut_off_stuck(&mut world);
+        cut_off_with_stuck_storage(&mut world);
         world.run_for(S * 40);
         world.fencing.fault = None;
         expect(&mut world, "recovery", S * 90, has_moved);
@@ -112,12 +115,13 @@ fn f4_no_member_is_fenced_just_after_another_voter_has_fallen_silent() {
 fn f5_clean_leave_is_not_fenced() {
     for seed in 0..8 {
         let mut world = with_storage(seed, 3, true, true);
-        world.fencing.spared.insert(0);
+        world.fencing.spared.insert(0); // An assertion: the checker of F5 fails the run if it is fenced.
         world.leave(0);
         expect(&mut world, "recovery", S * 60, has_moved);
     }
 }
 
+/// The runner, which outlives its agent, reports the instance's end. The agent's last report must not undo that proof.
 #[test]
 fn f5_killed_agents_last_report_keeps_runner_proof() {
     for seed in 0..60 {
@@ -126,12 +130,13 @@ fn f5_killed_agents_last_report_keeps_runner_proof() {
         (storage.safeguards.fencing, storage.placement.preferred) = (Fencing::Required, vec![host::name(2)]);
         assert!(world.install_fencing(true, false));
         run_services(&mut world, vec![storage], 1);
-        world.fencing.spared.insert(2);
+        world.fencing.spared.insert(2); // An assertion: the checker of F5 fails the run if it is fenced.
         world.crash(2);
         expect(&mut world, "recovery", S * 30, |world| world.instances().iter().any(|(host, ..)| *host != 2));
     }
 }
 
+/// Damping keeps a node whose link has failed out of the view until the link has been stable for a while.
 #[test]
 fn f5_a_node_that_is_connected_again_is_not_fenced_during_its_damping() {
     for seed in 0..8 {
@@ -144,6 +149,7 @@ fn f5_a_node_that_is_connected_again_is_not_fenced_during_its_damping() {
     }
 }
 
+/// Without devices the only proof is the node's own report, which waits until damping lets the node rejoin.
 #[test]
 fn f5_damping_delays_the_only_proof_by_30_s_at_most() {
     let mut world = with_storage(1, 3, false, false);
@@ -161,14 +167,14 @@ fn f5_damping_delays_the_only_proof_by_30_s_at_most() {
 #[test]
 fn f6_pending_fencing_survives_restart_of_all_agents() {
     let mut world = with_storage(6, 3, true, false);
-    cut_off_stuck(&mut world);
+    cut_off_with_stuck_storage(&mut world);
     (0..3).for_each(|host| world.crash(host));
     world.start_all();
     expect(&mut world, "recovery", S * 90, has_moved);
 }
 
 #[test]
-fn f7_the_watchdog_resets_only_a_node_whose_instance_is_left() {
+fn f7_the_watchdog_resets_only_a_node_whose_instance_still_runs() {
     for is_stuck in [false, true] {
         let mut world = with_storage(7, 3, false, true);
         world.fencing.stuck.extend(is_stuck.then_some(0));
