@@ -35,7 +35,7 @@ pub struct Sites {
 /// Settings for the membership of clusters in a cluster of clusters.
 #[derive(Debug, Clone, Copy)]
 pub struct ParentConfig<'a> {
-    /// The table of the configuration: `parent`, or `parent.parent`.
+    /// The table of the configuration: `above`, or `above.above`.
     pub table: &'a str,
     /// Name of the cluster of clusters.
     pub cluster: &'a str,

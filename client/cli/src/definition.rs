@@ -1,7 +1,7 @@
 //! Service definitions as TOML: the input of `service apply` and the output of `service show --toml`.
 //!
 //! [`form`] defines the tables and their keys, [`message`] converts them to and from protobuf messages, [`value`]
-//! defines the types of single values, [`fault`] describes parse errors, and [`source`] reads files. This module does
+//! defines the types of single values, [`parse_error`] describes parse errors, and [`source`] reads files. This module does
 //! not repeat the agents' checks, such as ranges and references between services.
 
 pub mod devices;

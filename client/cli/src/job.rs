@@ -69,13 +69,13 @@ impl Job {
         }
     }
 
-    /// Whether this result of [`ended`](Self::ended) means that the guard has killed the command at its deadline.
+    /// Whether this result of [`wait`](Self::wait) means that the guard has killed the command at its deadline.
     pub fn has_expired(&self, result: &Result<(), Failure>) -> bool {
         matches!(result, Err(Failure::Command(guard::KILLED_EXIT_CODE)))
             && self.deadline.as_ref().is_some_and(Sender::has_passed)
     }
 
-    /// Whether the command has ended. After a pause of this program, [`ended`](Self::ended) may notice the end late.
+    /// Whether the command has ended. After a pause of this program, [`wait`](Self::wait) may notice the end late.
     pub fn has_ended(&mut self) -> bool {
         matches!(self.guard.try_wait(), Ok(Some(_)))
     }

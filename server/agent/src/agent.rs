@@ -281,7 +281,7 @@ impl Agent {
 
     async fn leave(&mut self) -> Result<DriverExit, tokio::task::JoinError> {
         let handle = self.handle.clone();
-        let handover = handle.inspect(|node| node.handover_time()).await.unwrap_or_default();
+        let handover = handle.inspect(|node| node.max_departure_time()).await.unwrap_or_default();
         tokio::spawn(async move { handle.leave().await });
         if let Ok(ended) = timeout(self.leave_timeout + handover, &mut self.driver).await {
             return ended;

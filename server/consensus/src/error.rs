@@ -86,7 +86,7 @@ pub enum Error {
     #[error("this node is not among the voters")]
     NotAVoter,
     /// The disk failed. [`Event::Failed`](crate::Event::Failed) follows. The call may be repeated once the failure is
-    /// [over](crate::Consensus::mended).
+    /// [over](crate::Consensus::recovered).
     #[error("{0}")]
     Failed(String),
     /// The consensus was closed.

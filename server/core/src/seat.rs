@@ -128,7 +128,7 @@ pub struct OutputGate {
     pending_logs: VecDeque<(u64, Option<LogMark>)>,
     peers: BTreeMap<NodeName, Vec<Address>>,
     /// The [`Node::reports_version`] at which the addresses of the peers were last compared.
-    checked_update: u64,
+    checked_version: u64,
     /// The numbers of the last write, of the last write on which messages depend, and of the last stored write.
     last_write: u64,
     required_write: u64,
@@ -160,7 +160,7 @@ impl OutputGate {
                 self.awaited_writes.push_back((self.last_write + 1, *number));
             }
         }
-        if core::mem::replace(&mut self.checked_update, node.reports_version()) != node.reports_version() {
+        if core::mem::replace(&mut self.checked_version, node.reports_version()) != node.reports_version() {
             let mut peers = self.peers.clone();
             peers.extend(node.peers());
             let view = node.view().view;

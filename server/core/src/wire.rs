@@ -16,7 +16,7 @@ pub mod snapshot;
 
 use alloc::{boxed::Box, string::String, sync::Arc, vec::Vec};
 
-pub use coordination::{Batch, CoordinationMessage, Head, Memory, Piece};
+pub use coordination::{Batch, CoordinationMessage, Head, LogState, SnapshotChunk};
 pub use entry::{Begin, Entry, EntryKind, Participant};
 pub use recovery::{
     Orders, ParticipantReport, Phase, RecoveryMessage, Stage, StatusReport, TicketLease, UnitOrder, UnitReport,
@@ -27,7 +27,7 @@ pub use request::{
     Plan, RangeKind, Request,
 };
 pub use safety::{FenceAction, FenceJob, FenceResult, Guard, NodeOrders, NodeSafety, UnitSafety, Watchdog};
-pub use site::{SiteState, SiteTicket, Trouble};
+pub use site::{SiteProblem, SiteState, SiteTicket};
 
 use crate::types::{
     Address, ClusterUid, Duration, Epoch, Features, Grant, Identity, Incarnation, Loss, Members, Network, NodeName,
@@ -306,19 +306,19 @@ pub enum Payload {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum QuorumMessage {
     /// The cluster is formed for the first time, with these voters.
-    Found {
+    Bootstrap {
         /// The uid of the new cluster.
         cluster: ClusterUid,
         /// Its voters.
         voters: Vec<Voter>,
     },
     /// Asks how long nodes outside a view may act on leases and votes of the receiver.
-    Account {
+    GetLeaseTime {
         /// The view.
         view: ViewId,
     },
-    /// The answer to [`QuorumMessage::Account`].
-    Accounted {
+    /// The answer to [`QuorumMessage::GetLeaseTime`].
+    LeaseTime {
         /// The view.
         view: ViewId,
         /// The remaining time.
@@ -429,7 +429,7 @@ pub struct Unreached {
     /// The loss that was observed on each network.
     pub losses: Vec<(Option<Network>, Loss)>,
     /// Whether the node answers again, and is likely to count as reached soon.
-    pub held: bool,
+    pub is_damped: bool,
     /// Whether the node can only be reached through a common neighbour.
     pub relayed: bool,
 }

@@ -287,12 +287,12 @@ fn v2_incarnations_rise_over_a_restart() {
 #[test]
 fn eviction_is_persisted_before_the_reply_and_refuses_the_node() {
     let (mut a, mut b) = linked_pair();
-    a.handle(Event::Command(Command::Evict { name: name("b"), reason: "test".into(), ticket: 7 }));
+    a.handle(Event::Command(Command::Evict { name: name("b"), reason: "test".into(), caller_id: 7 }));
     assert!(a.take(|effect| matches!(effect, Effect::Reply { .. })).is_empty());
     let (number, _) = a.writes()[0];
     a.handle(Event::Persisted { number });
     let reply = a.take(|effect| matches!(effect, Effect::Reply { .. }));
-    assert_eq!(reply, [Effect::Reply { ticket: 7, outcome: Outcome::Done }]);
+    assert_eq!(reply, [Effect::Reply { caller_id: 7, outcome: Outcome::Done }]);
     a.handle(Event::Accepted { conn: ConnId(5), network: network(), remote: Address::new("b") });
     let hello = b.take(|effect| matches!(effect, Effect::Send { frame: Frame::Hello(_), .. }));
     assert!(hello.is_empty(), "b was the accepting end; it introduces itself anew below");

@@ -7,7 +7,7 @@
 //! earlier boot no longer exist. Also, a slow or hanging disk must not block a runner whose service has started, since
 //! the runner has to act when the right to run expires. Nor may the disk delay the report that nothing is left of a
 //! service. So a power cut may leave a file empty or torn, which must not prevent later starts of the service: see
-//! [`Folder::facts`] and [`Folder::end`].
+//! [`Folder::run_record`] and [`Folder::end_record`].
 
 use std::{
     fs::{self, DirBuilder, File, OpenOptions, Permissions},

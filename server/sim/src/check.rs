@@ -250,7 +250,7 @@ impl Checkers {
             let earlier = theirs.installed.iter().filter(|id| **id < view.id);
             let history = hosts[host].node.as_ref().map(quorate_core::Node::history);
             let is_retained =
-                |id: &&ViewId| !history.is_some_and(|known| known.is_settled(id) && known.get(id).is_none());
+                |id: &&ViewId| !history.is_some_and(|known| known.is_known_or_dropped(id) && known.get(id).is_none());
             if let Some(missing) = earlier.into_iter().filter(is_retained).find(|id| !mine.seen.contains(*id)) {
                 let message =
                     format!("n{host} installs {} without {missing}, which {:?} had", view.id, member.identity);

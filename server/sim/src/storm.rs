@@ -1,5 +1,5 @@
 //! Storm scenarios: repeated faults that take quorum from all nodes. The nodes' memory of these faults must not keep
-//! them apart once the networks are healthy again (Q5). `world/prompt.rs` checks continuously that quorum returns in
+//! them apart once the networks are healthy again (Q5). `world/quorum_return.rs` checks continuously that quorum returns in
 //! time.
 //!
 //! | fault | end state |

@@ -325,7 +325,7 @@ impl World {
             Effect::Publish(publication) => self.publish(host, publication),
             Effect::Log(note) => self.on_log_event(host, &note),
             Effect::Consensus(order) => self.on_consensus_order(host, order),
-            Effect::CoordinationReply { ticket, reply, .. } => self.deliver_reply(ticket, reply),
+            Effect::CoordinationReply { caller_id: ticket, reply, .. } => self.deliver_reply(ticket, reply),
             Effect::Process(order) => self.on_process_order(host, order),
             Effect::Call { id, call } => self.call_participant(host, id, &call),
             Effect::DirectiveResult { outcome, .. } => self.log(|| format!("n{host} follows: {outcome:?}")),
@@ -518,7 +518,7 @@ impl World {
 
     /// Forces a new cluster from the data of a host.
     pub fn force_cluster(&mut self, host: usize) {
-        self.handle(host, Event::Command(quorate_core::Command::Refound { ticket: u64::MAX }));
+        self.handle(host, Event::Command(quorate_core::Command::Refound { caller_id: u64::MAX }));
     }
 
     /// Stops the process for a while (SIGSTOP), or suspends the machine with all clocks that stop then.

@@ -6,7 +6,7 @@
 //!   pieces  <-- a copy for another node ------+
 //! ```
 //!
-//! A change is readable at once, and the log keeps it until [`Store::settle`]. So a change does not wait for the disk
+//! A change is readable at once, and the log keeps it until [`Store::sync`]. So a change does not wait for the disk
 //! here.
 
 mod incoming;

@@ -43,7 +43,7 @@ pub struct Overlap {
 }
 
 impl OwnerLog {
-    /// Records that a node had the address at some moment between `asked` and `arrived`.
+    /// Records that a node had the address at some moment between `sent` and `arrived`.
     pub fn record(&self, node: &str, sent: Instant, arrived: Instant) {
         let mut spans = self.spans.lock().unwrap_or_else(PoisonError::into_inner);
         let new = || Span { first: arrived, last_sent: sent, last: arrived, count: 0 };

@@ -1,6 +1,6 @@
 //! Records event streams throughout a test, and checks them at the end (E1, V2, V3, V4).
 //!
-//! [`tape`] records one stream, [`check`] has the rules for one recording, and [`cursors`] resumes from every cursor on
+//! [`recording`] records one stream, [`check`] has the rules for one recording, and [`cursors`] resumes from every cursor on
 //! every agent. SDK streams fail over to other agents. A pinned stream always returns to its own agent. A roaming
 //! stream moves to another agent after every event.
 

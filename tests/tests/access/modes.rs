@@ -1,4 +1,4 @@
-//! Tests of the access modes: from `open` to `enforced_cluster`, and back.
+//! Tests of the access modes: from `open` to `enforced`, and back.
 
 use std::{collections::BTreeSet, time::Duration};
 

@@ -78,7 +78,7 @@ async fn output_needs_no_quorum() {
     assert!(cli.stdout(&["service", "logs", "talk"]).await.contains("here"));
 }
 
-/// `output` shows what an operator needs next: which check fails and how, and the service's output.
+/// `service why` shows what an operator needs next: which check fails and how, and the service's output.
 #[tokio::test]
 async fn why_command_shows_failing_check_and_last_lines() {
     let cluster = Plan::new(1).form_quorate().await;

@@ -118,7 +118,7 @@ impl Audit {
     fn enqueue(&self, author: Option<&Author>, text: AuditText, capacity: usize) {
         self.pending.send_modify(|pending| {
             if pending.len() < capacity {
-                let author = author.map(records::author_out);
+                let author = author.map(records::author_to_pb);
                 pending.push_back(AuditNote { unix_millis: wall().0, author, text: Some(text) });
             }
         });

@@ -33,7 +33,7 @@ pub(super) fn read(folder: &Path) -> Result<AccessState, String> {
 pub(super) async fn write_on_change(folder: Arc<Path>, mut rules: watch::Receiver<Arc<AccessState>>) {
     while rules.changed().await.is_ok() {
         let (folder, state) = (folder.clone(), rules.borrow_and_update().clone());
-        let write = move || replace(&folder, FILE, &FORMAT.pack(&records::state_out(&state).encode_to_vec()));
+        let write = move || replace(&folder, FILE, &FORMAT.pack(&records::state_to_pb(&state).encode_to_vec()));
         if let Ok(Err(error)) = spawn_blocking(write).await {
             tracing::warn!("the access rules apply, but are not on this node's disk yet: {error}");
             rules.mark_changed();

@@ -59,7 +59,7 @@ async fn handle_request(gate: &Gate, AccessRequest { kind, for_node }: AccessReq
                 gate.rules.current(known_revision).await.ok()?;
             }
             let rules = gate.rules.get();
-            response.access = (rules.revision > known_revision).then(|| records::state_out(&rules));
+            response.access = (rules.revision > known_revision).then(|| records::state_to_pb(&rules));
         }
         AccessRequestKind::Report(min_revision) => {
             let rules = gate.rules.current(min_revision).await.ok()?;

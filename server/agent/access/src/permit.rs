@@ -256,7 +256,7 @@ impl Permit {
     pub fn log_author(&self) -> Option<pb::Author> {
         self.with_state(|call| pb::Author {
             rules_revision: call.rules.revision,
-            ..records::author_out(&call.author())
+            ..records::author_to_pb(&call.author())
         })
     }
 

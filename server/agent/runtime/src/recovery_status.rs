@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use prost::Message;
 use quorate_core::{
     database::catalog::Catalog,
-    recovery::{ForecastInput, NodeRecoveryStatus, RecoveryStatus, Shift, UnitStatus, Wait},
+    recovery::{ForecastScenario, NodeRecoveryStatus, PlannedChange, RecoveryStatus, UnitStatus, Wait},
     types::{Duration, Epoch, NodeName, Slot, Token},
     wire::{ParticipantReport, Phase, Stage, UnitState},
 };
@@ -23,26 +23,26 @@ pub fn revision(epoch: Epoch, revision: u64) -> u64 {
 
 /// Decodes a what-if request about failed or drained nodes.
 #[must_use]
-pub fn decode_forecast_input(bytes: &[u8]) -> Option<ForecastInput> {
+pub fn decode_forecast_input(bytes: &[u8]) -> Option<ForecastScenario> {
     let request = v1::ExplainRecoveryRequest::decode(bytes).ok()?;
     let names = |names: Vec<String>| names.iter().filter_map(|name| NodeName::new(name).ok()).collect();
-    Some(ForecastInput { gone: names(request.failed_nodes), drained: names(request.drained_nodes), catalog: None })
+    Some(ForecastScenario { gone: names(request.failed_nodes), drained: names(request.drained_nodes), catalog: None })
 }
 
 /// Returns the forecast input for these changes to the catalog, or `None` if they are invalid.
 #[must_use]
-pub fn forecast_input_for(catalog: &Catalog, change: pb::CatalogChange) -> Option<ForecastInput> {
+pub fn forecast_input_for(catalog: &Catalog, change: pb::CatalogChange) -> Option<ForecastScenario> {
     let mut catalog = catalog.clone();
     let edits: Result<Vec<_>, _> = change.edits.into_iter().map(consensus::edit).collect();
     catalog.apply(edits.ok()?);
-    catalog.errors().is_empty().then(|| ForecastInput { catalog: Some(catalog), ..ForecastInput::default() })
+    catalog.errors().is_empty().then(|| ForecastScenario { catalog: Some(catalog), ..ForecastScenario::default() })
 }
 
 /// Converts the predicted moves and restarts of instances to a response.
 #[must_use]
-pub fn shifts_out(shifts: Vec<Shift>) -> v1::ExplainRecoveryResponse {
+pub fn shifts_to_pb(shifts: Vec<PlannedChange>) -> v1::ExplainRecoveryResponse {
     let name = |node: Option<NodeName>| node.map(|node| node.to_string()).unwrap_or_default();
-    let shift = |shift: Shift| v1::Shift {
+    let shift = |shift: PlannedChange| v1::Shift {
         service: shift.slot.service.to_string(),
         instance: shift.slot.index,
         from_node: name(shift.from),
@@ -56,7 +56,7 @@ pub fn shifts_out(shifts: Vec<Shift>) -> v1::ExplainRecoveryResponse {
 
 /// Converts the status of recovery to its message.
 #[must_use]
-pub fn recovery_out(status: &RecoveryStatus, leader: String) -> v1::Recovery {
+pub fn recovery_to_pb(status: &RecoveryStatus, leader: String) -> v1::Recovery {
     let (stage, level) = match status.stage {
         Stage::Prepare => (v1::RecoveryStage::Prepare, 0),
         Stage::Level(level) => (v1::RecoveryStage::Level, level),
@@ -82,24 +82,24 @@ pub fn recovery_out(status: &RecoveryStatus, leader: String) -> v1::Recovery {
         stage: stage.into(),
         level,
         leader,
-        since: Some(duration_out(status.age)),
-        took: status.duration.map(duration_out),
+        since: Some(duration_to_pb(status.age)),
+        took: status.duration.map(duration_to_pb),
         revision: status.catalog,
-        nodes: status.nodes.iter().map(member_out).collect(),
-        instances: status.units.iter().map(|unit| unit_out(unit, status)).collect(),
+        nodes: status.nodes.iter().map(member_to_pb).collect(),
+        instances: status.units.iter().map(|unit| unit_to_pb(unit, status)).collect(),
         unplaced: unplaced.collect(),
         blocked: blocked.collect(),
-        waits: status.waits.iter().map(wait_out).collect(),
+        waits: status.waits.iter().map(wait_to_pb).collect(),
         standby: status.standby.iter().map(ToString::to_string).collect(),
-        fencing: status.fencing.iter().map(fencing::node_out).collect(),
+        fencing: status.fencing.iter().map(fencing::node_to_pb).collect(),
         warnings: status.warnings.clone(),
-        rollouts: rollouts_out(status),
+        rollouts: rollouts_to_pb(status),
         shutting_down: status.shuts_down,
-        failed_stops: status.units.iter().filter(is_stuck).map(|unit| unit_out(unit, status)).collect(),
+        failed_stops: status.units.iter().filter(is_stuck).map(|unit| unit_to_pb(unit, status)).collect(),
     }
 }
 
-fn rollouts_out(status: &RecoveryStatus) -> Vec<v1::Rollout> {
+fn rollouts_to_pb(status: &RecoveryStatus) -> Vec<v1::Rollout> {
     let mut nodes = BTreeMap::<_, Vec<String>>::new();
     for (slot, node) in &status.queued {
         nodes.entry(&slot.service).or_default().push(node.to_string());
@@ -114,24 +114,24 @@ fn rollouts_out(status: &RecoveryStatus) -> Vec<v1::Rollout> {
         .collect()
 }
 
-fn duration_out(time: Duration) -> prost_types::Duration {
+fn duration_to_pb(time: Duration) -> prost_types::Duration {
     prost_types::Duration::try_from(time).unwrap_or_default()
 }
 
-fn member_out(member: &NodeRecoveryStatus) -> v1::RecoveryNode {
+fn member_to_pb(member: &NodeRecoveryStatus) -> v1::RecoveryNode {
     v1::RecoveryNode {
         node_name: member.name.to_string(),
         drained: member.drained.is_some(),
         reason: member.drained.clone().unwrap_or_default(),
-        participants: member.participants.iter().map(participant_out).collect(),
+        participants: member.participants.iter().map(participant_to_pb).collect(),
     }
 }
 
-fn participant_out(participant: &ParticipantReport) -> v1::ParticipantStatus {
+fn participant_to_pb(participant: &ParticipantReport) -> v1::ParticipantStatus {
     v1::ParticipantStatus {
         name: participant.name.to_string(),
         level: participant.level,
-        phase: phase_out(participant.phase).into(),
+        phase: phase_to_pb(participant.phase).into(),
         done: participant.done,
         isolated: participant.isolated,
     }
@@ -139,7 +139,7 @@ fn participant_out(participant: &ParticipantReport) -> v1::ParticipantStatus {
 
 /// Converts a phase to its API value.
 #[must_use]
-pub fn phase_out(phase: Phase) -> v1::Phase {
+pub fn phase_to_pb(phase: Phase) -> v1::Phase {
     match phase {
         Phase::Prepare => v1::Phase::Prepare,
         Phase::Recover => v1::Phase::Recover,
@@ -147,7 +147,7 @@ pub fn phase_out(phase: Phase) -> v1::Phase {
     }
 }
 
-fn unit_out(unit: &UnitStatus, status: &RecoveryStatus) -> v1::ServiceInstance {
+fn unit_to_pb(unit: &UnitStatus, status: &RecoveryStatus) -> v1::ServiceInstance {
     let Slot { service, index } = &unit.slot;
     let mut message = v1::ServiceInstance {
         service: service.to_string(),
@@ -159,7 +159,7 @@ fn unit_out(unit: &UnitStatus, status: &RecoveryStatus) -> v1::ServiceInstance {
         ..v1::ServiceInstance::default()
     };
     if let Some(report) = &unit.report {
-        message.state = state_out(report.state).into();
+        message.state = state_to_pb(report.state).into();
         message.version = report.version;
         message.tries = report.tries;
         message.token = report.token.map(|Token { epoch, counter }| v1::Token { epoch: epoch.0, counter });
@@ -169,7 +169,7 @@ fn unit_out(unit: &UnitStatus, status: &RecoveryStatus) -> v1::ServiceInstance {
     message
 }
 
-fn state_out(state: UnitState) -> v1::InstanceState {
+fn state_to_pb(state: UnitState) -> v1::InstanceState {
     match state {
         UnitState::Waiting => v1::InstanceState::Waiting,
         UnitState::Claiming => v1::InstanceState::Claiming,
@@ -182,6 +182,6 @@ fn state_out(state: UnitState) -> v1::InstanceState {
     }
 }
 
-fn wait_out(wait: &Wait) -> v1::RecoveryWait {
+fn wait_to_pb(wait: &Wait) -> v1::RecoveryWait {
     v1::RecoveryWait { node_name: wait.node.to_string(), what: wait.subject.clone(), reason: wait.reason.clone() }
 }

@@ -97,16 +97,16 @@ impl SeatStore {
         let SeatChange { durable, halted, log, views, peers } = change;
         let mut set = |name: &str, value: Vec<u8>| edits.insert(self.path(name), Some(value.into()));
         if let Some(durable) = durable {
-            set(Config::PROMISES_SEGMENT, promises_out(&durable).encode_to_vec());
+            set(Config::PROMISES_SEGMENT, promises_to_pb(&durable).encode_to_vec());
         }
         if let Some(halted) = halted {
             set("halted", pb::SeatHalted { epoch: halted.0 }.encode_to_vec());
         }
         if let Some(views) = views {
-            set("views", views_out(&views).encode_to_vec());
+            set("views", views_to_pb(&views).encode_to_vec());
         }
         if let Some(peers) = peers {
-            set("peers", peers_out(peers).encode_to_vec());
+            set("peers", peers_to_pb(peers).encode_to_vec());
         }
         match log {
             None => {}
@@ -114,7 +114,7 @@ impl SeatStore {
             Some(LogChange::Append(entries)) => self.add_entries(&entries, edits),
             Some(LogChange::Replace(whole)) => {
                 self.log_number += 1;
-                let state = split_into_chunks(whole.records.iter().map(parts::record_out));
+                let state = split_into_chunks(whole.records.iter().map(parts::record_to_pb));
                 for (number, records) in state.into_iter().enumerate() {
                     let value = pb::SeatRecords { records }.encode_to_vec();
                     self.put([(
@@ -133,7 +133,7 @@ impl SeatStore {
     }
 
     fn add_entries(&self, entries: &[Arc<Entry>], edits: &mut BTreeMap<String, Option<Arc<[u8]>>>) {
-        for entries in split_into_chunks(entries.iter().map(|entry| parts::entry_out(entry))) {
+        for entries in split_into_chunks(entries.iter().map(|entry| parts::entry_to_pb(entry))) {
             let first = entries.first().map_or(0, |first| first.revision);
             let path = self.path(&format!("log/{}/{first:016x}", self.log_number));
             edits.insert(path, Some(pb::SeatEntries { entries }.encode_to_vec().into()));
@@ -224,11 +224,11 @@ fn split_into_chunks<M: Message>(messages: impl Iterator<Item = M>) -> Vec<Vec<M
     chunks
 }
 
-fn promises_out(durable: &DurableState) -> pb::SeatPromises {
+fn promises_to_pb(durable: &DurableState) -> pb::SeatPromises {
     pb::SeatPromises {
         promised_incarnation: durable.promised.0,
-        evictions: Some(parts::evictions_out(durable.evictions.iter())),
-        cluster_uid: parts::maybe_uid_out(durable.cluster),
+        evictions: Some(parts::evictions_to_pb(durable.evictions.iter())),
+        cluster_uid: parts::maybe_uid_to_pb(durable.cluster),
         features_used: durable.features_used.0,
     }
 }
@@ -243,12 +243,12 @@ fn promises(from: pb::SeatPromises) -> Result<DurableState, WireError> {
 }
 
 /// Encodes as many of the newest views as fit into one value. The peers know the other views.
-fn views_out(saved: &SavedViews) -> pb::SeatViews {
+fn views_to_pb(saved: &SavedViews) -> pb::SeatViews {
     let (mut views, mut free_bytes) = (Vec::new(), CHUNK_BYTES);
     let is_current = |view: &&Arc<ViewRecord>| Some(&view.id) == saved.mark.view.as_ref();
     let others = saved.views.iter().rev().filter(|view| !is_current(view));
     for view in saved.views.iter().filter(is_current).chain(others) {
-        let view = parts::view_out(view);
+        let view = parts::view_to_pb(view);
         let Some(remaining) = free_bytes.checked_sub(view.encoded_len()).filter(|_| views.len() < MAX_CHUNK_ITEMS)
         else {
             break;
@@ -257,7 +257,7 @@ fn views_out(saved: &SavedViews) -> pb::SeatViews {
         views.push(view);
     }
     views.reverse();
-    pb::SeatViews { view: saved.mark.view.as_ref().map(parts::view_id_out), stable: saved.mark.stable, views }
+    pb::SeatViews { view: saved.mark.view.as_ref().map(parts::view_id_to_pb), stable: saved.mark.stable, views }
 }
 
 fn views(from: pb::SeatViews) -> Result<SavedViews, WireError> {
@@ -267,7 +267,7 @@ fn views(from: pb::SeatViews) -> Result<SavedViews, WireError> {
     Ok(SavedViews { mark: ViewMark { view, stable: from.stable }, views })
 }
 
-fn peers_out(peers: BTreeMap<NodeName, Vec<Address>>) -> pb::SeatPeers {
+fn peers_to_pb(peers: BTreeMap<NodeName, Vec<Address>>) -> pb::SeatPeers {
     let encode = |(name, addresses): (NodeName, Vec<Address>)| pb::SeatPeer {
         name: name.to_string(),
         addresses: addresses.iter().map(Address::to_string).collect(),

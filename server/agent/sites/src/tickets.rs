@@ -180,7 +180,7 @@ impl TicketTask {
     }
 
     fn send_facts(&mut self) {
-        for fact in self.holder.take_facts() {
+        for fact in self.holder.take_events() {
             // The seat reads this queue continuously, unless it has ended.
             let _ = self.facts.try_send(fact);
         }

@@ -57,7 +57,7 @@ pub fn space(from: v1::Space) -> Result<(Path, Space), String> {
 
 /// Converts rules to protobuf.
 #[must_use]
-pub fn rules_out(rules: &AccessRules) -> v1::AccessRules {
+pub fn rules_to_pb(rules: &AccessRules) -> v1::AccessRules {
     let accounts = rules.accounts().iter().map(|(name, Account { shows, groups, may, limits })| {
         let AccountLimits { sessions, names, values, value_bytes, watches, requests_per_second } = *limits;
         v1::Account {
@@ -85,12 +85,12 @@ pub fn rules_out(rules: &AccessRules) -> v1::AccessRules {
 /// A text if the number is not a mode.
 pub fn mode(number: i32) -> Result<AccessMode, String> {
     let all = [AccessMode::Open, AccessMode::Guarded, AccessMode::Enforced];
-    all.into_iter().find(|mode| mode_out(*mode) == number).ok_or_else(|| format!("{number} is not an access mode"))
+    all.into_iter().find(|mode| mode_to_pb(*mode) == number).ok_or_else(|| format!("{number} is not an access mode"))
 }
 
 /// Converts a mode to its protobuf number.
 #[must_use]
-pub fn mode_out(mode: AccessMode) -> i32 {
+pub fn mode_to_pb(mode: AccessMode) -> i32 {
     i32::from(match mode {
         AccessMode::Open => v1::AccessMode::Open,
         AccessMode::Guarded => v1::AccessMode::Guarded,
@@ -123,9 +123,9 @@ pub fn state(from: pb::Access) -> Result<AccessState, String> {
 
 /// Converts the whole state to protobuf.
 #[must_use]
-pub fn state_out(AccessState { revision, mode, trial, rules, keys }: &AccessState) -> pb::Access {
+pub fn state_to_pb(AccessState { revision, mode, trial, rules, keys }: &AccessState) -> pb::Access {
     let trial = trial.map(|Trial { previous: before, end, length }| pb::Trial {
-        before: mode_out(before),
+        before: mode_to_pb(before),
         end_unix_millis: end.0,
         millis: length.as_millis() as u64,
     });
@@ -138,9 +138,9 @@ pub fn state_out(AccessState { revision, mode, trial, rules, keys }: &AccessStat
     });
     pb::Access {
         revision: *revision,
-        mode: mode_out(*mode),
+        mode: mode_to_pb(*mode),
         trial,
-        rules: rules_out(rules).encode_to_vec(),
+        rules: rules_to_pb(rules).encode_to_vec(),
         keys: keys.collect(),
     }
 }
@@ -153,7 +153,7 @@ pub fn author(pb::Author { account, credential, address, node, .. }: pb::Author)
 
 /// Converts an author to protobuf for the log.
 #[must_use]
-pub fn author_out(author: &Author) -> pb::Author {
+pub fn author_to_pb(author: &Author) -> pb::Author {
     let v1::Caller { account, credential, address, node_name } = caller(author);
     pb::Author { account, credential, address, node: node_name, rules_revision: 0 }
 }

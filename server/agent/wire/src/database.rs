@@ -21,10 +21,10 @@ use super::{
     access,
     bounds::{self, WireError, names},
     fencing,
-    payload::{evictions, evictions_out},
-    primitives::{identity, identity_out, service_name, view, view_id, view_id_out, view_out},
-    quorum::{grant, grant_out},
-    recovery::{self, service_out},
+    payload::{evictions, evictions_to_pb},
+    primitives::{identity, identity_to_pb, service_name, view, view_id, view_id_to_pb, view_to_pb},
+    quorum::{grant, grant_to_pb},
+    recovery::{self, service_to_pb},
     values::{self, millis},
 };
 
@@ -47,28 +47,28 @@ pub enum RecordError {
 
 /// Encodes a change.
 #[must_use]
-pub fn change_out(change: &Change) -> Vec<u8> {
+pub fn change_to_pb(change: &Change) -> Vec<u8> {
     let kind = match &change.kind {
         ChangeKind::Grant { view, primary, views } => {
-            let views = views.iter().map(|view| view_out(view)).collect();
-            Kind::Grant(pb::Grant { view: Some(view_id_out(view)), holder: Some(identity_out(primary)), views })
+            let views = views.iter().map(|view| view_to_pb(view)).collect();
+            Kind::Grant(pb::Grant { view: Some(view_id_to_pb(view)), holder: Some(identity_to_pb(primary)), views })
         }
-        ChangeKind::Access(state) => Kind::Access(access::state_out(state)),
+        ChangeKind::Access(state) => Kind::Access(access::state_to_pb(state)),
         ChangeKind::Features(features) => Kind::Features(features.0),
-        ChangeKind::Policy(policy) => Kind::Policy(policy_out(policy)),
-        ChangeKind::VoterGrace(grace) => Kind::VoterGrace(grace_out(*grace)),
-        ChangeKind::Evictions(entries) => Kind::Evictions(evictions_out(entries.iter())),
+        ChangeKind::Policy(policy) => Kind::Policy(policy_to_pb(policy)),
+        ChangeKind::VoterGrace(grace) => Kind::VoterGrace(grace_to_pb(*grace)),
+        ChangeKind::Evictions(entries) => Kind::Evictions(evictions_to_pb(entries.iter())),
         ChangeKind::Catalog { edits, expected } => Kind::Catalog(pb::CatalogChange {
             expected_revision: *expected,
-            edits: edits.iter().map(edit_out).collect(),
+            edits: edits.iter().map(edit_to_pb).collect(),
         }),
-        ChangeKind::Finished { finished, version } => Kind::Finished(finished_out(finished, *version)),
+        ChangeKind::Finished { finished, version } => Kind::Finished(finished_to_pb(finished, *version)),
         ChangeKind::Unsupervised { unit, unsupervised: kept, origin } => {
-            Kind::Kept(kept_out(unit, *kept, origin.as_ref()))
+            Kind::Kept(kept_to_pb(unit, *kept, origin.as_ref()))
         }
         ChangeKind::Fencing { epoch, changes } => Kind::Fencing(pb::FenceChanges {
             epoch: epoch.0,
-            changes: changes.iter().map(fencing::change_out).collect(),
+            changes: changes.iter().map(fencing::change_to_pb).collect(),
         }),
         ChangeKind::LongestTtl { ttl, epoch } => {
             Kind::LongestTtl(pb::LongestTtl { millis: millis(*ttl), epoch: epoch.0 })
@@ -125,7 +125,7 @@ pub fn change(message: pb::Change) -> Result<Change, RecordError> {
 
 /// Encodes the outcome of a change.
 #[must_use]
-pub fn applied_out(applied: Applied) -> Vec<u8> {
+pub fn applied_to_pb(applied: Applied) -> Vec<u8> {
     let kind = match applied {
         Applied::Granted { epoch } => AppliedKind::GrantedEpoch(epoch.0),
         Applied::Outdated(revision) => AppliedKind::Outdated(revision),
@@ -153,24 +153,24 @@ pub fn applied(bytes: &[u8]) -> Result<Applied, RecordError> {
 
 /// Encodes the outcome of a change of values.
 #[must_use]
-pub fn values_out(outcome: &Outcome) -> Vec<u8> {
-    pb::Applied { kind: Some(AppliedKind::Values(values::outcome_out(outcome))) }.encode_to_vec()
+pub fn values_to_pb(outcome: &Outcome) -> Vec<u8> {
+    pb::Applied { kind: Some(AppliedKind::Values(values::outcome_to_pb(outcome))) }.encode_to_vec()
 }
 
 /// Converts the whole database to protobuf.
 #[must_use]
-pub fn database_out(database: &Database) -> pb::Database {
+pub fn database_to_pb(database: &Database) -> pb::Database {
     let Database { grant, epoch, rules, history, refusals, revision } = database;
     let Rules { policy, voter_grace, evictions, least_epoch, longest_ttl, catalog, access, features } = rules;
     pb::Database {
         epoch: epoch.0,
-        regime: grant.as_ref().map(grant_out),
-        policy: Some(policy_out(policy)),
-        voter_grace: Some(grace_out(*voter_grace)),
-        evictions: Some(evictions_out(evictions.iter())),
-        history: history.iter().map(record_out).collect(),
-        refusals: refusals.iter().map(record_out).collect(),
-        access: (access.revision > 0).then(|| access::state_out(access)),
+        regime: grant.as_ref().map(grant_to_pb),
+        policy: Some(policy_to_pb(policy)),
+        voter_grace: Some(grace_to_pb(*voter_grace)),
+        evictions: Some(evictions_to_pb(evictions.iter())),
+        history: history.iter().map(record_to_pb).collect(),
+        refusals: refusals.iter().map(record_to_pb).collect(),
+        access: (access.revision > 0).then(|| access::state_to_pb(access)),
         next_record: history.next(),
         revision: *revision,
         least_epoch: least_epoch.0,
@@ -180,7 +180,7 @@ pub fn database_out(database: &Database) -> pb::Database {
         registry: None,
         features: features.0,
         longest_ttl_millis: millis(*longest_ttl),
-        catalog: Some(catalog_out(catalog)),
+        catalog: Some(catalog_to_pb(catalog)),
     }
 }
 
@@ -210,20 +210,20 @@ pub fn database(from: pb::Database) -> Result<Database, RecordError> {
     })
 }
 
-fn record_out(record: &Record) -> pb::Record {
+fn record_to_pb(record: &Record) -> pb::Record {
     let kind = match &record.kind {
-        RecordKind::View { id, members, came, went, causes } => StoredKind::View(pb::ViewSummary {
-            id: Some(view_id_out(id)),
+        RecordKind::View { id, members, joined: came, departed: went, causes } => StoredKind::View(pb::ViewSummary {
+            id: Some(view_id_to_pb(id)),
             members: *members,
             came: came.iter().map(NodeName::to_string).collect(),
             went: went.iter().map(NodeName::to_string).collect(),
             causes: causes.clone(),
         }),
         RecordKind::Granted { view, primary } => {
-            StoredKind::Granted(pb::GrantSummary { view: Some(view_id_out(view)), holder: primary.to_string() })
+            StoredKind::Granted(pb::GrantSummary { view: Some(view_id_to_pb(view)), holder: primary.to_string() })
         }
-        RecordKind::Policy(policy) => StoredKind::Policy(policy_out(policy)),
-        RecordKind::VoterGrace(grace) => StoredKind::VoterGrace(grace_out(*grace)),
+        RecordKind::Policy(policy) => StoredKind::Policy(policy_to_pb(policy)),
+        RecordKind::VoterGrace(grace) => StoredKind::VoterGrace(grace_to_pb(*grace)),
         RecordKind::Evicted { name, reason } => {
             StoredKind::Evicted(pb::EvictedNode { name: name.to_string(), reason: reason.clone() })
         }
@@ -240,7 +240,7 @@ fn record_out(record: &Record) -> pb::Record {
         number: record.number,
         unix_millis: record.time.0,
         epoch: record.epoch.0,
-        author: record.author.as_ref().map(access::author_out),
+        author: record.author.as_ref().map(access::author_to_pb),
         kind: Some(kind),
     }
 }
@@ -250,8 +250,8 @@ fn record(from: pb::Record) -> Result<Record, RecordError> {
         StoredKind::View(from) => RecordKind::View {
             id: view_id("record.view.id", from.id)?,
             members: from.members,
-            came: names("record.view.came", from.came)?,
-            went: names("record.view.went", from.went)?,
+            joined: names("record.view.came", from.came)?,
+            departed: names("record.view.went", from.went)?,
             causes: from.causes,
         },
         StoredKind::Granted(from) => RecordKind::Granted {
@@ -280,7 +280,7 @@ fn record(from: pb::Record) -> Result<Record, RecordError> {
     })
 }
 
-fn grace_out(grace: Option<Duration>) -> pb::VoterGrace {
+fn grace_to_pb(grace: Option<Duration>) -> pb::VoterGrace {
     pb::VoterGrace { millis: grace.map_or(0, millis) }
 }
 
@@ -288,7 +288,7 @@ fn grace(from: pb::VoterGrace) -> Option<Duration> {
     (from.millis > 0).then(|| Duration::from_millis(from.millis))
 }
 
-fn policy_out(policy: &VoterPolicy) -> pb::Policy {
+fn policy_to_pb(policy: &VoterPolicy) -> pb::Policy {
     match policy {
         VoterPolicy::Auto { most } => pb::Policy { auto_most: *most, pinned: Vec::new() },
         VoterPolicy::Pinned { names } => {
@@ -306,19 +306,19 @@ fn policy(from: pb::Policy) -> Result<VoterPolicy, WireError> {
 
 /// Converts a change of the catalog to protobuf.
 #[must_use]
-pub fn edit_out(edit: &Edit) -> pb::CatalogEdit {
+pub fn edit_to_pb(edit: &Edit) -> pb::CatalogEdit {
     let kind = match edit {
         Edit::Put(service) => EditKind::Put(service.body.to_vec()),
         Edit::UpdateInPlace(service) => EditKind::Refine(service.body.to_vec()),
-        Edit::KeepPrevious(service) => EditKind::Retain(service_out(service)),
-        Edit::Revert(service) => EditKind::Revert(service_out(service)),
-        Edit::Fencing(config) => EditKind::Fencing(fencing::config_out(config)),
+        Edit::KeepPrevious(service) => EditKind::Retain(service_to_pb(service)),
+        Edit::Revert(service) => EditKind::Revert(service_to_pb(service)),
+        Edit::Fencing(config) => EditKind::Fencing(fencing::config_to_pb(config)),
         Edit::Remove(name) => EditKind::Remove(name.to_string()),
-        Edit::SetIntent(name, intent) => EditKind::Intend(intent_out(name, intent.as_ref())),
-        Edit::Drain(node, Some(reason)) => EditKind::Drain(drained_out(node, reason)),
+        Edit::SetIntent(name, intent) => EditKind::Intend(intent_to_pb(name, intent.as_ref())),
+        Edit::Drain(node, Some(reason)) => EditKind::Drain(drained_to_pb(node, reason)),
         Edit::Drain(node, None) => EditKind::Undrain(node.to_string()),
-        Edit::Maintain(scope, Some(reason)) => EditKind::Maintain(maintenance_out(scope, reason)),
-        Edit::Maintain(scope, None) => EditKind::EndMaintenance(maintenance_out(scope, "")),
+        Edit::Maintain(scope, Some(reason)) => EditKind::Maintain(maintenance_to_pb(scope, reason)),
+        Edit::Maintain(scope, None) => EditKind::EndMaintenance(maintenance_to_pb(scope, "")),
         Edit::ConfirmStopped(node) => EditKind::Confirm(node.to_string()),
     };
     pb::CatalogEdit { kind: Some(kind) }
@@ -352,7 +352,7 @@ fn edited_service(bytes: &[u8]) -> Result<Arc<Service>, WireError> {
     definition::decode(0, bytes).map(Arc::new).map_err(|error| WireError::Service(error.to_string()))
 }
 
-fn finished_out((slot, node): &FinishedInstance, version: u64) -> pb::FinishedTask {
+fn finished_to_pb((slot, node): &FinishedInstance, version: u64) -> pb::FinishedTask {
     let node = node.as_ref().map(NodeName::to_string).unwrap_or_default();
     pb::FinishedTask { service: slot.service.to_string(), index: slot.index, node, version }
 }
@@ -363,7 +363,7 @@ fn finished(from: pb::FinishedTask) -> Result<(FinishedInstance, u64), WireError
     Ok(((slot, node), from.version))
 }
 
-fn kept_out((slot, node): &(Slot, NodeName), kept: bool, origin: Option<&TicketOrigin>) -> pb::KeptInstance {
+fn kept_to_pb((slot, node): &(Slot, NodeName), kept: bool, origin: Option<&TicketOrigin>) -> pb::KeptInstance {
     let (site_id, revision) = origin.map(|entry| (entry.site_id.0.to_vec(), entry.revision)).unwrap_or_default();
     let (service, node) = (slot.service.to_string(), node.to_string());
     pb::KeptInstance { service, index: slot.index, node, kept, site_id, revision }
@@ -378,11 +378,11 @@ fn origin(from: &pb::KeptInstance) -> Option<TicketOrigin> {
     Some(TicketOrigin { site_id: NodeId(from.site_id[..].try_into().ok()?), revision: from.revision })
 }
 
-fn drained_out(node: &NodeName, reason: &str) -> pb::DrainedNode {
+fn drained_to_pb(node: &NodeName, reason: &str) -> pb::DrainedNode {
     pb::DrainedNode { name: node.to_string(), reason: reason.to_owned() }
 }
 
-fn maintenance_out(scope: &Scope, reason: &str) -> pb::Maintenance {
+fn maintenance_to_pb(scope: &Scope, reason: &str) -> pb::Maintenance {
     let (node, service) = scope.names();
     pb::Maintenance { node, service, reason: reason.to_owned() }
 }
@@ -395,7 +395,7 @@ fn scope(from: &pb::Maintenance) -> Result<Scope, WireError> {
     })
 }
 
-fn intent_out(name: &ServiceName, intent: Option<&Intent>) -> pb::ServiceIntent {
+fn intent_to_pb(name: &ServiceName, intent: Option<&Intent>) -> pb::ServiceIntent {
     pb::ServiceIntent {
         service: name.to_string(),
         stopped: intent == Some(&Intent::Stopped),
@@ -414,17 +414,21 @@ fn intent(from: pb::ServiceIntent) -> Result<(ServiceName, Option<Intent>), Wire
     Ok((name, intent))
 }
 
-fn catalog_out(catalog: &Catalog) -> pb::Catalog {
+fn catalog_to_pb(catalog: &Catalog) -> pb::Catalog {
     pb::Catalog {
         revision: catalog.revision,
-        services: catalog.services.values().map(|service| service_out(service)).collect(),
-        intents: catalog.intents.iter().map(|(name, intent)| intent_out(name, Some(intent))).collect(),
-        drained: catalog.drained.iter().map(|(node, reason)| drained_out(node, reason)).collect(),
-        finished: catalog.finished.iter().map(|(finished, version)| finished_out(finished, *version)).collect(),
-        maintained: catalog.maintained.iter().map(|(scope, reason)| maintenance_out(scope, reason)).collect(),
-        kept: catalog.unsupervised.iter().map(|unit| kept_out(unit, true, catalog.origins.get(unit))).collect(),
-        previous: catalog.previous.values().map(|service| service_out(service)).collect(),
-        fencing: (catalog.fencing != <_>::default()).then(|| fencing::state_out(&catalog.fencing)),
+        services: catalog.services.values().map(|service| service_to_pb(service)).collect(),
+        intents: catalog.stop_intents.iter().map(|(name, intent)| intent_to_pb(name, Some(intent))).collect(),
+        drained: catalog.drained.iter().map(|(node, reason)| drained_to_pb(node, reason)).collect(),
+        finished: catalog.finished.iter().map(|(finished, version)| finished_to_pb(finished, *version)).collect(),
+        maintained: catalog.in_maintenance.iter().map(|(scope, reason)| maintenance_to_pb(scope, reason)).collect(),
+        kept: catalog
+            .unsupervised
+            .iter()
+            .map(|unit| kept_to_pb(unit, true, catalog.ticket_origins.get(unit)))
+            .collect(),
+        previous: catalog.previous.values().map(|service| service_to_pb(service)).collect(),
+        fencing: (catalog.fencing != <_>::default()).then(|| fencing::state_to_pb(&catalog.fencing)),
     }
 }
 
@@ -437,14 +441,14 @@ fn catalog(from: pb::Catalog) -> Result<Catalog, WireError> {
     catalog.index_groups();
     for stored_intent in from.intents {
         let (name, intent) = intent(stored_intent)?;
-        catalog.intents.extend(intent.map(|intent| (name, intent)));
+        catalog.stop_intents.extend(intent.map(|intent| (name, intent)));
     }
     for node in from.drained {
         catalog.drained.insert(bounds::name("catalog.drained", &node.name)?, node.reason);
     }
     catalog.finished = from.finished.into_iter().map(finished).collect::<Result<_, _>>()?;
     for entry in from.maintained {
-        catalog.maintained.insert(scope(&entry)?, entry.reason);
+        catalog.in_maintenance.insert(scope(&entry)?, entry.reason);
     }
     for entry in from.kept {
         catalog.set_unsupervised(kept_unit(&entry)?, true, origin(&entry));

@@ -17,11 +17,13 @@ use quorate_proto::store::v1::{self as pb, fence_change::Kind};
 
 use super::{
     bounds::{WireError, name, required},
-    primitives::{enum_conversions, identity, identity_out, nanos, service_name, slot, slot_out, token, token_out},
-    safety::{device, device_out, term, term_out},
+    primitives::{
+        enum_conversions, identity, identity_to_pb, nanos, service_name, slot, slot_to_pb, token, token_to_pb,
+    },
+    safety::{device, device_to_pb, term, term_to_pb},
 };
 
-enum_conversions!(duty_kind_out, duty_kind, DutyKind, pb::DutyKind, "duty.kind", { Timed, Manual, FailedStop, Fencing });
+enum_conversions!(duty_kind_to_pb, duty_kind, DutyKind, pb::DutyKind, "duty.kind", { Timed, Manual, FailedStop, Fencing });
 
 fn read_all<T, U, C: FromIterator<U>>(items: Vec<T>, read: impl Fn(T) -> Result<U, WireError>) -> Result<C, WireError> {
     items.into_iter().map(read).collect()
@@ -31,17 +33,17 @@ fn device_name(text: String) -> Result<DeviceName, WireError> {
     DeviceName::new(&text).map_err(|source| WireError::Name { field: "fencing.device", source })
 }
 
-fn level_out(level: &Level) -> Vec<String> {
+fn level_to_pb(level: &Level) -> Vec<String> {
     level.iter().map(ToString::to_string).collect()
 }
 
 /// Converts the configuration of fencing to protobuf.
-pub fn config_out(config: &FenceConfig) -> pb::FenceConfig {
+pub fn config_to_pb(config: &FenceConfig) -> pb::FenceConfig {
     let levels = config.levels.iter().flat_map(|(node, levels)| {
-        levels.iter().map(|level| pb::FenceLevel { node: node.to_string(), devices: level_out(level) })
+        levels.iter().map(|level| pb::FenceLevel { node: node.to_string(), devices: level_to_pb(level) })
     });
     pb::FenceConfig {
-        devices: config.devices.values().map(device_out).collect(),
+        devices: config.devices.values().map(device_to_pb).collect(),
         levels: levels.collect(),
         delay_nanos: nanos(config.delay),
     }
@@ -58,27 +60,27 @@ pub fn config(from: pb::FenceConfig) -> Result<Arc<FenceConfig>, WireError> {
 }
 
 /// Converts the state of fencing to protobuf.
-pub fn state_out(state: &FenceState) -> pb::FenceState {
+pub fn state_to_pb(state: &FenceState) -> pb::FenceState {
     let record = |record: &ProofRecord| pb::ProofRecord {
-        holder: Some(identity_out(&record.holder)),
-        proof: Some(proof_out(&record.proof)),
+        holder: Some(identity_to_pb(&record.holder)),
+        proof: Some(proof_to_pb(&record.proof)),
         unix_millis: record.time.0,
         last_off_unix_millis: record.last_off.map(|time| time.0),
         power_on: record.power_on,
     };
     let acquisition = |(name, &revision): (&ServiceName, &u64)| pb::Acquisition { service: name.to_string(), revision };
     pb::FenceState {
-        acquisitions: state.acquisitions.iter().map(acquisition).collect(),
-        config: Some(config_out(&state.config)),
-        duties: state.duties.iter().map(|(slot, duty)| duty_out(slot, duty)).collect(),
+        acquisitions: state.resource_revisions.iter().map(acquisition).collect(),
+        config: Some(config_to_pb(&state.config)),
+        duties: state.duties.iter().map(|(slot, duty)| duty_to_pb(slot, duty)).collect(),
         proofs: state.proofs.values().map(record).collect(),
-        distrusted: state.distrusted.iter().map(|(device, node)| device_node_out(device, node)).collect(),
-        outlets: state.power_offs.iter().map(|(device, node)| device_node_out(device, node)).collect(),
+        distrusted: state.distrusted.iter().map(|(device, node)| device_node_to_pb(device, node)).collect(),
+        outlets: state.power_offs.iter().map(|(device, node)| device_node_to_pb(device, node)).collect(),
         unprobed: state.unprobed.iter().map(ToString::to_string).collect(),
         former_nodes: state.former_nodes.iter().map(ToString::to_string).collect(),
-        suspects: state.suspects.iter().map(suspect_out).collect(),
+        suspects: state.suspects.iter().map(suspect_to_pb).collect(),
         test_level: state.test_level,
-        tests: state.tests.iter().map(identity_out).collect(),
+        tests: state.test_targets.iter().map(identity_to_pb).collect(),
     }
 }
 
@@ -90,7 +92,7 @@ pub fn state(from: pb::FenceState) -> Result<FenceState, WireError> {
         Ok((holder.name.clone(), ProofRecord { holder, proof, time, last_off, power_on: from.power_on }))
     };
     Ok(FenceState {
-        acquisitions: read_all(from.acquisitions, |entry| {
+        resource_revisions: read_all(from.acquisitions, |entry| {
             Ok((service_name("acquisition.service", &entry.service)?, entry.revision))
         })?,
         config: config(from.config.unwrap_or_default())?,
@@ -102,32 +104,32 @@ pub fn state(from: pb::FenceState) -> Result<FenceState, WireError> {
         former_nodes: read_all(from.former_nodes, |node| name("fencing.former_nodes", &node))?,
         suspects: read_all(from.suspects, suspect)?,
         test_level: from.test_level,
-        tests: read_all(from.tests, |from| identity("fencing.tests", Some(from)))?,
+        test_targets: read_all(from.tests, |from| identity("fencing.tests", Some(from)))?,
     })
 }
 
 /// Converts a change of the state of fencing to protobuf.
-pub fn change_out(change: &FenceChange) -> pb::FenceChange {
+pub fn change_to_pb(change: &FenceChange) -> pb::FenceChange {
     let kind = match change {
-        FenceChange::Begin(slot, duty) => Kind::Begin(duty_out(slot, duty)),
+        FenceChange::Begin(slot, duty) => Kind::Begin(duty_to_pb(slot, duty)),
         FenceChange::Release { holder, slots, proof } => Kind::Release(pb::DutyRelease {
-            holder: Some(identity_out(holder)),
-            duties: slots.iter().map(|(slot, serial)| duty_id_out(slot, *serial)).collect(),
-            proof: proof.as_ref().map(proof_out),
+            holder: Some(identity_to_pb(holder)),
+            duties: slots.iter().map(|(slot, serial)| duty_id_to_pb(slot, *serial)).collect(),
+            proof: proof.as_ref().map(proof_to_pb),
         }),
-        FenceChange::Trust(device, node, true) => Kind::Trust(device_node_out(device, node)),
-        FenceChange::Trust(device, node, false) => Kind::Distrust(device_node_out(device, node)),
-        FenceChange::PowerOff(device, node, true) => Kind::OutletOff(device_node_out(device, node)),
-        FenceChange::PowerOff(device, node, false) => Kind::OutletOn(device_node_out(device, node)),
-        FenceChange::BeginTest(target, 0) => Kind::BeginTest(identity_out(target)),
+        FenceChange::Trust(device, node, true) => Kind::Trust(device_node_to_pb(device, node)),
+        FenceChange::Trust(device, node, false) => Kind::Distrust(device_node_to_pb(device, node)),
+        FenceChange::PowerOff(device, node, true) => Kind::OutletOff(device_node_to_pb(device, node)),
+        FenceChange::PowerOff(device, node, false) => Kind::OutletOn(device_node_to_pb(device, node)),
+        FenceChange::BeginTest(target, 0) => Kind::BeginTest(identity_to_pb(target)),
         FenceChange::BeginTest(target, level) => {
-            Kind::BeginLevelTest(pb::LevelTest { target: Some(identity_out(target)), level: *level })
+            Kind::BeginLevelTest(pb::LevelTest { target: Some(identity_to_pb(target)), level: *level })
         }
-        FenceChange::AbandonTest(target) => Kind::AbandonTest(identity_out(target)),
+        FenceChange::AbandonTest(target) => Kind::AbandonTest(identity_to_pb(target)),
         FenceChange::EndPowerOn(node) => Kind::EndPowerOn(node.to_string()),
         FenceChange::ClearFormerNode(node) => Kind::ClearFormerNode(node.to_string()),
-        FenceChange::Suspect(pair, true) => Kind::Suspect(suspect_out(pair)),
-        FenceChange::Suspect(pair, false) => Kind::ClearSuspect(suspect_out(pair)),
+        FenceChange::Suspect(pair, true) => Kind::Suspect(suspect_to_pb(pair)),
+        FenceChange::Suspect(pair, false) => Kind::ClearSuspect(suspect_to_pb(pair)),
         FenceChange::Note(line) => Kind::Note(line.clone()),
     };
     pb::FenceChange { kind: Some(kind) }
@@ -157,7 +159,7 @@ pub fn change(from: pb::FenceChange) -> Result<FenceChange, WireError> {
     }
 }
 
-fn device_node_out(device: &DeviceName, node: &NodeName) -> pb::DeviceNode {
+fn device_node_to_pb(device: &DeviceName, node: &NodeName) -> pb::DeviceNode {
     pb::DeviceNode { device: device.to_string(), node: node.to_string() }
 }
 
@@ -165,7 +167,7 @@ fn device_node(from: pb::DeviceNode) -> Result<(DeviceName, NodeName), WireError
     Ok((device_name(from.device)?, name("fencing.node", &from.node)?))
 }
 
-fn suspect_out((service, node): &(ServiceName, NodeName)) -> pb::ServiceNode {
+fn suspect_to_pb((service, node): &(ServiceName, NodeName)) -> pb::ServiceNode {
     pb::ServiceNode { service: service.to_string(), node: node.to_string() }
 }
 
@@ -173,27 +175,27 @@ fn suspect(from: pb::ServiceNode) -> Result<(ServiceName, NodeName), WireError> 
     Ok((service_name("suspect.service", &from.service)?, name("suspect.node", &from.node)?))
 }
 
-fn duty_id_out(slot: &Slot, serial: u64) -> pb::DutyId {
-    pb::DutyId { slot: Some(slot_out(slot)), serial }
+fn duty_id_to_pb(slot: &Slot, serial: u64) -> pb::DutyId {
+    pb::DutyId { slot: Some(slot_to_pb(slot)), serial }
 }
 
 fn duty_id(from: pb::DutyId) -> Result<(Slot, u64), WireError> {
     Ok((slot(required("duty.slot", from.slot)?)?, from.serial))
 }
 
-fn duty_out(slot: &Slot, duty: &Duty) -> pb::Duty {
+fn duty_to_pb(slot: &Slot, duty: &Duty) -> pb::Duty {
     let member = |(name, entry): &(ServiceName, Fingerprint)| pb::ServiceResource {
         service: name.to_string(),
         fingerprint: entry.0,
     };
     let storage = |entry: &Storage| pb::Storage { name: entry.name.clone(), part: entry.is_part };
     pb::Duty {
-        id: Some(duty_id_out(slot, duty.serial)),
-        holder: Some(identity_out(&duty.holder)),
-        token: duty.token.map(token_out),
-        kind: duty_kind_out(duty.kind),
+        id: Some(duty_id_to_pb(slot, duty.serial)),
+        holder: Some(identity_to_pb(&duty.holder)),
+        token: duty.token.map(token_to_pb),
+        kind: duty_kind_to_pb(duty.kind),
         loss_nanos: nanos(duty.loss_time),
-        watchdog: duty.watchdog.map(term_out),
+        watchdog: duty.watchdog.map(term_to_pb),
         removal: duty.removal,
         members: duty.usage.members.iter().map(member).collect(),
         storage: duty.usage.storage.iter().map(storage).collect(),
@@ -214,9 +216,9 @@ fn duty(from: pb::Duty) -> Result<(Slot, Duty), WireError> {
     Ok((slot, Duty { holder, serial, token, kind, loss_time, watchdog, usage, removal: from.removal }))
 }
 
-fn proof_out(proof: &Proof) -> pb::Proof {
+fn proof_to_pb(proof: &Proof) -> pb::Proof {
     let (kind, devices) = match proof {
-        Proof::Devices(level) => (pb::ProofKind::Devices, level_out(level)),
+        Proof::Devices(level) => (pb::ProofKind::Devices, level_to_pb(level)),
         Proof::Watchdog => (pb::ProofKind::Watchdog, Vec::new()),
         Proof::Node => (pb::ProofKind::Node, Vec::new()),
         Proof::Operator => (pb::ProofKind::Operator, Vec::new()),
@@ -242,7 +244,7 @@ mod tests {
     fn fence_state_survives_round_trip() {
         let pair = |device| (DeviceName::new(device).unwrap(), NodeName::new("n1").unwrap());
         let stored = FenceState {
-            acquisitions: [(service_name("service", "fs").unwrap(), 7)].into(),
+            resource_revisions: [(service_name("service", "fs").unwrap(), 7)].into(),
             power_offs: [pair("a")].into(),
             distrusted: [pair("b")].into(),
             former_nodes: [name("node", "n9").unwrap()].into(),
@@ -250,6 +252,6 @@ mod tests {
             unprobed: [service_name("service", "fs").unwrap()].into(),
             ..FenceState::default()
         };
-        assert_eq!(state(state_out(&stored)).unwrap(), stored);
+        assert_eq!(state(state_to_pb(&stored)).unwrap(), stored);
     }
 }

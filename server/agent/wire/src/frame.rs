@@ -11,8 +11,10 @@ use quorate_proto::peer::v1::{self as pb, frame::Kind};
 use super::{
     bounds::{WireError, name, network, required, text, truncate},
     payload,
-    primitives::{endpoints, endpoints_out, goodbye, goodbye_out, identity, identity_out, nanos, refusal, refusal_out},
-    quorum::{maybe_uid, maybe_uid_out, validity, validity_out, vote, vote_out},
+    primitives::{
+        endpoints, endpoints_to_pb, goodbye, goodbye_to_pb, identity, identity_to_pb, nanos, refusal, refusal_to_pb,
+    },
+    quorum::{maybe_uid, maybe_uid_to_pb, validity, validity_to_pb, vote, vote_to_pb},
 };
 
 /// Minimum size of the first heartbeat of a channel: more than the largest Ethernet packets, which have 9,000 bytes.
@@ -22,10 +24,10 @@ const FIRST_BEAT_PADDING: usize = 16 * 1024;
 #[must_use]
 pub fn encode(frame: &Frame) -> pb::Frame {
     let kind = match frame {
-        Frame::Hello(hello) => Kind::Hello(hello_out(hello)),
-        Frame::Welcome(hello) => Kind::Welcome(hello_out(hello)),
+        Frame::Hello(hello) => Kind::Hello(hello_to_pb(hello)),
+        Frame::Welcome(hello) => Kind::Welcome(hello_to_pb(hello)),
         Frame::Refuse { reason, text, newest } => {
-            Kind::Refuse(pb::Refuse { reason: refusal_out(*reason), text: truncate(text), newest_start: *newest })
+            Kind::Refuse(pb::Refuse { reason: refusal_to_pb(*reason), text: truncate(text), newest_start: *newest })
         }
         Frame::Beat(beat) => Kind::Beat(pb::Beat {
             sequence: beat.seq,
@@ -35,12 +37,12 @@ pub fn encode(frame: &Frame) -> pb::Frame {
             self_distrust: beat.distrust,
             prompt: beat.prompt,
             period_nanos: nanos(beat.period),
-            lease: beat.lease.map(validity_out),
-            vote: beat.vote.as_ref().map(vote_out),
+            lease: beat.lease.map(validity_to_pb),
+            vote: beat.vote.as_ref().map(vote_to_pb),
             applied_index: beat.applied,
             padding: if beat.seq == 1 { vec![0; FIRST_BEAT_PADDING] } else { Vec::new() },
         }),
-        Frame::Close(reason) => Kind::Close(pb::Close { reason: goodbye_out(*reason) }),
+        Frame::Close(reason) => Kind::Close(pb::Close { reason: goodbye_to_pb(*reason) }),
         Frame::LinkReset { own, peer } => Kind::LinkReset(pb::LinkReset { own_session: *own, peer_session: *peer }),
         Frame::LinkData { own, peer, seq, ack, payload } => Kind::LinkData(pb::LinkData {
             own_session: *own,
@@ -116,16 +118,16 @@ fn decode_direct(kind: Kind) -> Result<Frame, WireError> {
     })
 }
 
-fn hello_out(hello: &Hello) -> pb::Hello {
+fn hello_to_pb(hello: &Hello) -> pb::Hello {
     pb::Hello {
         min_version: hello.min_version,
         max_version: hello.max_version,
         cluster_id: truncate(&hello.cluster),
-        identity: Some(identity_out(&hello.identity)),
-        endpoints: endpoints_out(&hello.endpoints),
+        identity: Some(identity_to_pb(&hello.identity)),
+        endpoints: endpoints_to_pb(&hello.endpoints),
         network: hello.network.as_ref().map(Network::to_string).unwrap_or_default(),
         features: hello.features.0,
-        cluster_uid: maybe_uid_out(hello.uid),
+        cluster_uid: maybe_uid_to_pb(hello.uid),
         promised: hello.promised.0,
         site_epoch: hello.seat.map(|epoch| epoch.0),
     }

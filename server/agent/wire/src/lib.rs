@@ -2,7 +2,7 @@
 //!
 //! This crate has only the mapping and its bounds: it knows no connections, no files, and not what a frame means. All input from
 //! outside is checked here once, so the core only ever sees well-formed values. Malformed input gives a [`WireError`].
-//! For each type, `x_out` converts to protobuf, and `x` reads and checks the protobuf form.
+//! For each type, `x_to_pb` converts to protobuf, and `x` reads and checks the protobuf form.
 //!
 //! ```text
 //!   core::wire::Frame  --encode-->  peer.v1.Frame  --codec-->  bytes
@@ -31,10 +31,10 @@ pub use bounds::WireError;
 pub mod parts {
     pub use super::{
         bounds::name,
-        coordination::{entry, entry_out, record, record_out},
-        payload::{evictions, evictions_out},
-        primitives::{token, token_out, view, view_id, view_id_out, view_out},
-        quorum::{maybe_uid, maybe_uid_out},
+        coordination::{entry, entry_to_pb, record, record_to_pb},
+        payload::{evictions, evictions_to_pb},
+        primitives::{token, token_to_pb, view, view_id, view_id_to_pb, view_to_pb},
+        quorum::{maybe_uid, maybe_uid_to_pb},
     };
 }
 

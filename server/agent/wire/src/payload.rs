@@ -12,8 +12,8 @@ use super::{
     bounds::{WireError, list, name, names, required, text, truncate},
     coordination,
     primitives::{
-        endpoints, endpoints_out, identity, identity_out, loss, loss_out, maybe_view_id, members, members_out, nanos,
-        read_view_id, reject, reject_out, view, view_id, view_id_out, view_out,
+        endpoints, endpoints_to_pb, identity, identity_to_pb, loss, loss_to_pb, maybe_view_id, members, members_to_pb,
+        nanos, read_view_id, reject, reject_to_pb, view, view_id, view_id_to_pb, view_to_pb,
     },
     quorum, recovery,
 };
@@ -21,44 +21,45 @@ use super::{
 pub(super) fn encode(payload: &Payload) -> pb::Payload {
     let kind = match payload {
         Payload::Summary { view, stamps, wants_reply: ask } => Kind::Summary(pb::Summary {
-            view: view.as_ref().map(view_id_out),
-            stamps: stamps.iter().map(stamp_out).collect(),
+            view: view.as_ref().map(view_id_to_pb),
+            stamps: stamps.iter().map(stamp_to_pb).collect(),
             ask: *ask,
         }),
         Payload::Reports(reports) => {
-            Kind::Reports(pb::Reports { reports: reports.iter().map(|report| report_out(report)).collect() })
+            Kind::Reports(pb::Reports { reports: reports.iter().map(|report| report_to_pb(report)).collect() })
         }
-        Payload::Views(views) => Kind::Views(pb::Views { views: views.iter().map(|view| view_out(view)).collect() }),
-        Payload::Evictions(evictions) => Kind::Evictions(evictions_out(evictions.iter())),
-        Payload::Prepare(proposal) => {
-            Kind::Prepare(pb::Prepare { id: Some(view_id_out(&proposal.id)), members: members_out(&proposal.members) })
-        }
+        Payload::Views(views) => Kind::Views(pb::Views { views: views.iter().map(|view| view_to_pb(view)).collect() }),
+        Payload::Evictions(evictions) => Kind::Evictions(evictions_to_pb(evictions.iter())),
+        Payload::Prepare(proposal) => Kind::Prepare(pb::Prepare {
+            id: Some(view_id_to_pb(&proposal.id)),
+            members: members_to_pb(&proposal.members),
+        }),
         Payload::Promise { id, head } => {
-            Kind::Promise(pb::Promise { id: Some(view_id_out(id)), head: head.as_ref().map(view_id_out) })
+            Kind::Promise(pb::Promise { id: Some(view_id_to_pb(id)), head: head.as_ref().map(view_id_to_pb) })
         }
         Payload::Reject { id, reason, promised } => Kind::Reject(pb::Reject {
-            id: Some(view_id_out(id)),
-            reason: reject_out(*reason),
+            id: Some(view_id_to_pb(id)),
+            reason: reject_to_pb(*reason),
             promised_incarnation: promised.0,
         }),
         Payload::FetchHistory { id, known } => Kind::FetchHistory(pb::FetchHistory {
-            id: Some(view_id_out(id)),
-            known: known.iter().map(view_id_out).collect(),
+            id: Some(view_id_to_pb(id)),
+            known: known.iter().map(view_id_to_pb).collect(),
         }),
         Payload::History { id, views, last } => Kind::History(pb::History {
-            id: Some(view_id_out(id)),
-            views: views.iter().map(|view| view_out(view)).collect(),
+            id: Some(view_id_to_pb(id)),
+            views: views.iter().map(|view| view_to_pb(view)).collect(),
             last: *last,
         }),
-        Payload::Commit(view) => Kind::Commit(pb::Commit { view: Some(view_out(view)) }),
-        Payload::Installed { id } => Kind::Installed(pb::Installed { id: Some(view_id_out(id)) }),
+        Payload::Commit(view) => Kind::Commit(pb::Commit { view: Some(view_to_pb(view)) }),
+        Payload::Installed { id } => Kind::Installed(pb::Installed { id: Some(view_id_to_pb(id)) }),
         Payload::Stable { id, install } => {
-            Kind::Stable(pb::Stable { id: Some(view_id_out(id)), install_nanos: nanos(*install) })
+            Kind::Stable(pb::Stable { id: Some(view_id_to_pb(id)), install_nanos: nanos(*install) })
         }
-        Payload::Farewell { id } => Kind::Farewell(pb::Farewell { id: Some(view_id_out(id)) }),
-        Payload::Quorum(quorum_message) => Kind::Quorum(quorum::message_out(quorum_message)),
-        Payload::Coordination(inner) => Kind::Coordination(coordination::message_out(inner)),
-        Payload::Recovery(inner) => Kind::Recovery(recovery::message_out(inner)),
+        Payload::Farewell { id } => Kind::Farewell(pb::Farewell { id: Some(view_id_to_pb(id)) }),
+        Payload::Quorum(quorum_message) => Kind::Quorum(quorum::message_to_pb(quorum_message)),
+        Payload::Coordination(inner) => Kind::Coordination(coordination::message_to_pb(inner)),
+        Payload::Recovery(inner) => Kind::Recovery(recovery::message_to_pb(inner)),
         Payload::Consensus(message) => Kind::Consensus(message.clone()),
         Payload::Request { number, body } => Kind::Request(pb::Request { number: *number, body: body.clone() }),
         Payload::Answer { number, body } => Kind::Answer(pb::Answer { number: *number, body: body.clone() }),
@@ -112,7 +113,7 @@ pub(super) fn decode(payload: pb::Payload) -> Result<Payload, WireError> {
     })
 }
 
-fn stamp_out(stamp: &Stamp) -> pb::Stamp {
+fn stamp_to_pb(stamp: &Stamp) -> pb::Stamp {
     pb::Stamp { origin: stamp.origin.to_string(), boot_count: stamp.boot, number: stamp.number }
 }
 
@@ -120,32 +121,32 @@ fn stamp(from: pb::Stamp) -> Result<Stamp, WireError> {
     Ok(Stamp { origin: name("stamp.origin", &from.origin)?, boot: from.boot_count, number: from.number })
 }
 
-fn report_out(report: &Report) -> pb::Report {
+fn report_to_pb(report: &Report) -> pb::Report {
     let unreached = |unreached: &Unreached| pb::Unreached {
         name: unreached.name.to_string(),
-        losses: unreached.losses.iter().map(|(network, loss)| loss_out(network.as_ref(), *loss)).collect(),
-        held: unreached.held,
+        losses: unreached.losses.iter().map(|(network, loss)| loss_to_pb(network.as_ref(), *loss)).collect(),
+        held: unreached.is_damped,
         relayed: unreached.relayed,
     };
     pb::Report {
-        origin: Some(identity_out(&report.origin)),
+        origin: Some(identity_to_pb(&report.origin)),
         number: report.number,
-        view: report.view.as_ref().map(view_id_out),
+        view: report.view.as_ref().map(view_id_to_pb),
         unsettled: report.unsettled,
         since_incarnation: report.since.map_or(0, |since| since.0),
         leaving: report.leaving,
-        endpoints: endpoints_out(&report.endpoints),
+        endpoints: endpoints_to_pb(&report.endpoints),
         reached: report.reached.iter().map(NodeName::to_string).collect(),
         unreached: report.unreached.iter().map(unreached).collect(),
         unresponsive: report.unresponsive.iter().map(NodeName::to_string).collect(),
-        cluster_uid: quorum::maybe_uid_out(report.cluster),
-        suffrage: quorum::suffrage_out(report.suffrage),
-        candidacy: quorum::candidacy_out(report.profile.candidacy),
+        cluster_uid: quorum::maybe_uid_to_pb(report.cluster),
+        suffrage: quorum::suffrage_to_pb(report.suffrage),
+        candidacy: quorum::candidacy_to_pb(report.profile.candidacy),
         bootstrap_expect: report.profile.bootstrap_expect,
-        labels: quorum::labels_out(&report.profile.labels),
+        labels: quorum::labels_to_pb(&report.profile.labels),
         features: report.profile.features.0,
-        seat_ability: quorum::seat_out(report.profile.seat).0,
-        seat_identity: quorum::seat_out(report.profile.seat).1,
+        seat_ability: quorum::seat_to_pb(report.profile.seat).0,
+        seat_identity: quorum::seat_to_pb(report.profile.seat).1,
         features_used: report.features_used.0,
     }
 }
@@ -162,7 +163,12 @@ fn report(from: pb::Report) -> Result<Arc<Report>, WireError> {
         reached: names("report.reached", from.reached)?,
         unreached: list("report.unreached", from.unreached, |from| {
             let losses = list("unreached.losses", from.losses, |from| loss(&from))?;
-            Ok(Unreached { name: name("unreached.name", &from.name)?, losses, held: from.held, relayed: from.relayed })
+            Ok(Unreached {
+                name: name("unreached.name", &from.name)?,
+                losses,
+                is_damped: from.held,
+                relayed: from.relayed,
+            })
         })?,
         unresponsive: names("report.unresponsive", from.unresponsive)?,
         cluster: quorum::maybe_uid("report.cluster_uid", &from.cluster_uid)?,
@@ -179,8 +185,8 @@ fn report(from: pb::Report) -> Result<Arc<Report>, WireError> {
 }
 
 /// Converts a list of evictions to protobuf.
-pub fn evictions_out<'a>(evictions: impl Iterator<Item = &'a Eviction>) -> pb::Evictions {
-    pb::Evictions { evictions: evictions.map(eviction_out).collect() }
+pub fn evictions_to_pb<'a>(evictions: impl Iterator<Item = &'a Eviction>) -> pb::Evictions {
+    pb::Evictions { evictions: evictions.map(eviction_to_pb).collect() }
 }
 
 /// Reads and checks a list of evictions.
@@ -188,7 +194,7 @@ pub fn evictions(from: pb::Evictions) -> Result<Vec<Eviction>, WireError> {
     list("evictions", from.evictions, eviction)
 }
 
-fn eviction_out(eviction: &Eviction) -> pb::Eviction {
+fn eviction_to_pb(eviction: &Eviction) -> pb::Eviction {
     pb::Eviction {
         name: eviction.name.to_string(),
         stamp: eviction.stamp,

@@ -39,20 +39,20 @@ macro_rules! enum_conversions {
 
 pub(super) use enum_conversions;
 
-enum_conversions!(refusal_out, refusal, Refusal, pb::RefuseReason, "refuse.reason", {
+enum_conversions!(refusal_to_pb, refusal, Refusal, pb::RefuseReason, "refuse.reason", {
     ProtocolVersion, WrongCluster, ForeignCluster, Superseded, NameTaken, Evicted, StaleBoot, BadHello, Leaving;
     Myself = Self_
 });
 
-enum_conversions!(goodbye_out, goodbye, Goodbye, pb::CloseReason, "close.reason", {
+enum_conversions!(goodbye_to_pb, goodbye, Goodbye, pb::CloseReason, "close.reason", {
     Idle, Duplicate, Leaving, Evicted, Silent
 });
 
-enum_conversions!(reject_out, reject, RejectReason, pb::RejectReason, "reject.reason", {
+enum_conversions!(reject_to_pb, reject, RejectReason, pb::RejectReason, "reject.reason", {
     Promised, Outranked, NotMember, Leaving
 });
 
-enum_conversions!(cause_kind_out, cause_kind, CauseKind, v1::CauseKind, "cause.kind", {
+enum_conversions!(cause_kind_to_pb, cause_kind, CauseKind, v1::CauseKind, "cause.kind", {
     Joined, Restarted, Returned, Lost, Left, Evicted, Unresponsive, Interrupted
 });
 
@@ -61,7 +61,7 @@ pub(super) fn nanos(duration: Duration) -> u64 {
 }
 
 /// Converts a node's identity to protobuf.
-pub fn identity_out(identity: &Identity) -> pb::Identity {
+pub fn identity_to_pb(identity: &Identity) -> pb::Identity {
     pb::Identity {
         name: identity.name.to_string(),
         node_id: identity.id.0.to_vec(),
@@ -80,7 +80,7 @@ pub fn identity(field: &'static str, from: Option<pb::Identity>) -> Result<Ident
     })
 }
 
-pub(super) fn endpoints_out(endpoints: &[(Network, Address)]) -> Vec<pb::Endpoint> {
+pub(super) fn endpoints_to_pb(endpoints: &[(Network, Address)]) -> Vec<pb::Endpoint> {
     let convert = |(network, address): &(Network, Address)| pb::Endpoint {
         network: network.to_string(),
         address: truncate(address.as_str()),
@@ -96,7 +96,7 @@ pub(super) fn endpoints(from: Vec<pb::Endpoint>) -> Result<Vec<(Network, Address
 }
 
 /// Converts the id of a view to protobuf.
-pub fn view_id_out(view: &ViewId) -> pb::ViewId {
+pub fn view_id_to_pb(view: &ViewId) -> pb::ViewId {
     pb::ViewId { incarnation: view.incarnation.0, controller: view.controller.to_string() }
 }
 
@@ -113,9 +113,9 @@ pub(super) fn read_view_id(field: &'static str, from: pb::ViewId) -> Result<View
     Ok(ViewId { incarnation: Incarnation(from.incarnation), controller: name(field, &from.controller)? })
 }
 
-pub(super) fn members_out(members: &[Member]) -> Vec<pb::Member> {
+pub(super) fn members_to_pb(members: &[Member]) -> Vec<pb::Member> {
     let convert = |member: &Member| pb::Member {
-        identity: Some(identity_out(&member.identity)),
+        identity: Some(identity_to_pb(&member.identity)),
         since_incarnation: member.since.0,
     };
     members.iter().map(convert).collect()
@@ -132,7 +132,7 @@ pub(super) fn members(from: Vec<pb::Member>) -> Result<Members, WireError> {
 /// Defines the conversions of the kind of a loss. Lists the kinds without a duration.
 macro_rules! loss_conversions {
     ($($kind:ident),*) => {
-        fn loss_kind_out(loss: Loss) -> (pb::LossKind, Duration) {
+        fn loss_kind_to_pb(loss: Loss) -> (pb::LossKind, Duration) {
             match loss {
                 Loss::Silent(duration) => (pb::LossKind::Silent, duration),
                 $(Loss::$kind => (pb::LossKind::$kind, Duration::ZERO),)*
@@ -151,8 +151,8 @@ macro_rules! loss_conversions {
 
 loss_conversions! { Reset, Refused, Unreachable, Restarted, PeerSilent, Damped, Rejected, Overflow, Left, Closed, Truncated }
 
-pub(super) fn loss_out(network: Option<&Network>, loss: Loss) -> pb::LossNote {
-    let (kind, silent) = loss_kind_out(loss);
+pub(super) fn loss_to_pb(network: Option<&Network>, loss: Loss) -> pb::LossNote {
+    let (kind, silent) = loss_kind_to_pb(loss);
     pb::LossNote {
         network: network.map(Network::to_string).unwrap_or_default(),
         kind: kind.into(),
@@ -165,13 +165,13 @@ pub(super) fn loss(from: &pb::LossNote) -> Result<(Option<Network>, Loss), WireE
     Ok((network("loss.network", &from.network)?, loss))
 }
 
-fn cause_out(cause: &Cause) -> pb::Cause {
+fn cause_to_pb(cause: &Cause) -> pb::Cause {
     let sighting = |sighting: &Sighting| pb::Sighting {
         observer: sighting.observer.to_string(),
-        loss: Some(loss_out(sighting.network.as_ref(), sighting.loss)),
+        loss: Some(loss_to_pb(sighting.network.as_ref(), sighting.loss)),
     };
     pb::Cause {
-        kind: cause_kind_out(cause.kind).unsigned_abs(),
+        kind: cause_kind_to_pb(cause.kind).unsigned_abs(),
         name: cause.name.to_string(),
         sightings: cause.sightings.iter().map(sighting).collect(),
         detail: truncate(&cause.detail),
@@ -192,12 +192,12 @@ fn cause(from: pb::Cause) -> Result<Cause, WireError> {
 }
 
 /// Converts a view to protobuf.
-pub fn view_out(view: &ViewRecord) -> pb::ViewRecord {
+pub fn view_to_pb(view: &ViewRecord) -> pb::ViewRecord {
     pb::ViewRecord {
-        id: Some(view_id_out(&view.id)),
-        members: members_out(&view.members),
-        parents: view.parents.iter().map(view_id_out).collect(),
-        causes: view.causes.iter().map(cause_out).collect(),
+        id: Some(view_id_to_pb(&view.id)),
+        members: members_to_pb(&view.members),
+        parents: view.parents.iter().map(view_id_to_pb).collect(),
+        causes: view.causes.iter().map(cause_to_pb).collect(),
         commit_unix_millis: view.committed.0,
         settle_nanos: nanos(view.settle),
         prepare_nanos: nanos(view.prepare),
@@ -229,7 +229,7 @@ pub(super) fn service_names(field: &'static str, texts: Vec<String>) -> Result<V
     list(field, texts, |text| service_name(field, &text))
 }
 
-pub(super) fn slot_out(slot: &Slot) -> pb::Slot {
+pub(super) fn slot_to_pb(slot: &Slot) -> pb::Slot {
     pb::Slot { service: slot.service.to_string(), index: slot.index }
 }
 
@@ -238,7 +238,7 @@ pub(super) fn slot(from: pb::Slot) -> Result<Slot, WireError> {
 }
 
 /// Converts a fencing token to protobuf.
-pub fn token_out(token: Token) -> pb::Token {
+pub fn token_to_pb(token: Token) -> pb::Token {
     pb::Token { epoch: token.epoch.0, counter: token.counter }
 }
 

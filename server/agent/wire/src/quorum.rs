@@ -10,21 +10,21 @@ use quorate_proto::peer::v1::{self as pb, quorum_word::Word as Kind};
 
 use super::{
     bounds::{WireError, id, list, name, required, text, truncate},
-    primitives::{enum_conversions, identity, identity_out, nanos, read_view_id, view_id, view_id_out},
+    primitives::{enum_conversions, identity, identity_to_pb, nanos, read_view_id, view_id, view_id_to_pb},
 };
 
-pub(super) fn message_out(message: &QuorumMessage) -> pb::QuorumWord {
+pub(super) fn message_to_pb(message: &QuorumMessage) -> pb::QuorumWord {
     let message = match message {
-        QuorumMessage::Found { cluster, voters } => {
-            Kind::Found(pb::Found { cluster_uid: cluster.0.to_vec(), voters: voters_out(voters) })
+        QuorumMessage::Bootstrap { cluster, voters } => {
+            Kind::Found(pb::Found { cluster_uid: cluster.0.to_vec(), voters: voters_to_pb(voters) })
         }
-        QuorumMessage::Account { view } => Kind::Account(view_id_out(view)),
-        QuorumMessage::Accounted { view, left } => {
-            Kind::Accounted(pb::Accounted { view: Some(view_id_out(view)), left_nanos: nanos(*left) })
+        QuorumMessage::GetLeaseTime { view } => Kind::Account(view_id_to_pb(view)),
+        QuorumMessage::LeaseTime { view, left } => {
+            Kind::Accounted(pb::Accounted { view: Some(view_id_to_pb(view)), left_nanos: nanos(*left) })
         }
         QuorumMessage::Next { grant, voter_sets, outside, within, over } => Kind::Next(pb::Next {
-            regime: Some(grant_out(grant)),
-            basis: Some(voter_sets_out(voter_sets)),
+            regime: Some(grant_to_pb(grant)),
+            basis: Some(voter_sets_to_pb(voter_sets)),
             outside_nanos: nanos(*outside),
             within_nanos: nanos(*within),
             over_nanos: nanos(*over),
@@ -33,10 +33,10 @@ pub(super) fn message_out(message: &QuorumMessage) -> pb::QuorumWord {
         QuorumMessage::Outdated { epoch } => Kind::OutdatedEpoch(epoch.0),
         QuorumMessage::Support { epoch } => Kind::SupportEpoch(epoch.0),
         QuorumMessage::Granted { grant, cluster } => {
-            Kind::Granted(pb::Granted { regime: Some(grant_out(grant)), cluster_uid: cluster.0.to_vec() })
+            Kind::Granted(pb::Granted { regime: Some(grant_to_pb(grant)), cluster_uid: cluster.0.to_vec() })
         }
         QuorumMessage::Voters { index, voters } => {
-            Kind::Voters(pb::Voters { index: *index, voters: voters_out(voters) })
+            Kind::Voters(pb::Voters { index: *index, voters: voters_to_pb(voters) })
         }
         QuorumMessage::Resigned => Kind::Resigned(pb::Resigned {}),
         QuorumMessage::Refounded { from, to } => {
@@ -48,11 +48,12 @@ pub(super) fn message_out(message: &QuorumMessage) -> pb::QuorumWord {
 
 pub(super) fn message(from: pb::QuorumWord) -> Result<QuorumMessage, WireError> {
     Ok(match required("quorum.word", from.word)? {
-        Kind::Found(from) => {
-            QuorumMessage::Found { cluster: uid("found.cluster_uid", &from.cluster_uid)?, voters: voters(from.voters)? }
-        }
-        Kind::Account(from) => QuorumMessage::Account { view: read_view_id("account", from)? },
-        Kind::Accounted(from) => QuorumMessage::Accounted {
+        Kind::Found(from) => QuorumMessage::Bootstrap {
+            cluster: uid("found.cluster_uid", &from.cluster_uid)?,
+            voters: voters(from.voters)?,
+        },
+        Kind::Account(from) => QuorumMessage::GetLeaseTime { view: read_view_id("account", from)? },
+        Kind::Accounted(from) => QuorumMessage::LeaseTime {
             view: view_id("accounted.view", from.view)?,
             left: Duration::from_nanos(from.left_nanos),
         },
@@ -79,7 +80,7 @@ pub(super) fn message(from: pb::QuorumWord) -> Result<QuorumMessage, WireError> 
     })
 }
 
-pub(super) fn validity_out(validity: Validity) -> pb::Vow {
+pub(super) fn validity_to_pb(validity: Validity) -> pb::Vow {
     pb::Vow { epoch: validity.epoch.0, left_nanos: nanos(validity.left) }
 }
 
@@ -87,8 +88,8 @@ pub(super) fn validity(from: pb::Vow) -> Validity {
     Validity { epoch: Epoch(from.epoch), left: Duration::from_nanos(from.left_nanos) }
 }
 
-pub(super) fn vote_out(vote: &Vote) -> pb::Vote {
-    pb::Vote { vow: Some(validity_out(vote.validity)), basis: Some(voter_sets_out(&vote.voter_sets)) }
+pub(super) fn vote_to_pb(vote: &Vote) -> pb::Vote {
+    pb::Vote { vow: Some(validity_to_pb(vote.validity)), basis: Some(voter_sets_to_pb(&vote.voter_sets)) }
 }
 
 pub(super) fn vote(from: pb::Vote) -> Result<Vote, WireError> {
@@ -98,7 +99,7 @@ pub(super) fn vote(from: pb::Vote) -> Result<Vote, WireError> {
     })
 }
 
-fn voter_sets_out(voter_sets: &VoterSets) -> pb::Basis {
+fn voter_sets_to_pb(voter_sets: &VoterSets) -> pb::Basis {
     let set = |set: &BTreeSet<NodeId>| set.iter().flat_map(|id| id.0).collect();
     pb::Basis { number: voter_sets.number, index: voter_sets.index, sets: voter_sets.sets.iter().map(set).collect() }
 }
@@ -115,11 +116,11 @@ fn voter_sets(from: pb::Basis) -> Result<Arc<VoterSets>, WireError> {
 }
 
 /// Converts a grant to protobuf.
-pub fn grant_out(grant: &Grant) -> pb::Regime {
+pub fn grant_to_pb(grant: &Grant) -> pb::Regime {
     pb::Regime {
         epoch: grant.epoch.0,
-        view: Some(view_id_out(&grant.view)),
-        holder: Some(identity_out(&grant.primary)),
+        view: Some(view_id_to_pb(&grant.view)),
+        holder: Some(identity_to_pb(&grant.primary)),
     }
 }
 
@@ -135,7 +136,7 @@ pub fn grant(from: pb::Regime) -> Result<Grant, WireError> {
     })
 }
 
-fn voters_out(voters: &[Voter]) -> Vec<pb::Voter> {
+fn voters_to_pb(voters: &[Voter]) -> Vec<pb::Voter> {
     voters.iter().map(|voter| pb::Voter { node_id: voter.id.0.to_vec(), name: voter.name.to_string() }).collect()
 }
 
@@ -150,7 +151,7 @@ pub(super) fn uid(field: &'static str, bytes: &[u8]) -> Result<ClusterUid, WireE
 }
 
 /// Converts a cluster's uid, which may be absent to protobuf.
-pub fn maybe_uid_out(cluster: Option<ClusterUid>) -> Vec<u8> {
+pub fn maybe_uid_to_pb(cluster: Option<ClusterUid>) -> Vec<u8> {
     cluster.map(|cluster| cluster.0.to_vec()).unwrap_or_default()
 }
 
@@ -159,17 +160,17 @@ pub fn maybe_uid(field: &'static str, bytes: &[u8]) -> Result<Option<ClusterUid>
     (!bytes.is_empty()).then(|| uid(field, bytes)).transpose()
 }
 
-enum_conversions!(suffrage_out, suffrage, Suffrage, pb::Suffrage, "report.suffrage", {
+enum_conversions!(suffrage_to_pb, suffrage, Suffrage, pb::Suffrage, "report.suffrage", {
     Voter, Witness;
     NonVoter = Unspecified
 });
 
-enum_conversions!(candidacy_out, candidacy, Candidacy, pb::Candidacy, "report.candidacy", {
+enum_conversions!(candidacy_to_pb, candidacy, Candidacy, pb::Candidacy, "report.candidacy", {
     Never, Witness;
     Auto = Unspecified
 });
 
-pub(super) fn labels_out(labels: &[(String, String)]) -> Vec<pb::Label> {
+pub(super) fn labels_to_pb(labels: &[(String, String)]) -> Vec<pb::Label> {
     labels.iter().map(|(key, value)| pb::Label { key: truncate(key), value: truncate(value) }).collect()
 }
 
@@ -188,7 +189,7 @@ pub(super) fn seat(ability: u32, identity: u64) -> SeatAbility {
 }
 
 /// Returns the fields `seat_ability` and `seat_identity` of a report.
-pub(super) fn seat_out(seat: SeatAbility) -> (u32, u64) {
+pub(super) fn seat_to_pb(seat: SeatAbility) -> (u32, u64) {
     match seat {
         SeatAbility::Unknown => (0, 0),
         SeatAbility::Unconfigured => (1, 0),

@@ -14,41 +14,41 @@ use quorate_proto::peer::v1::{self as pb, recovery_talk::Talk};
 
 use super::{
     bounds::{WireError, list, required, text, truncate},
-    primitives::{enum_conversions, service_name, service_names, slot, slot_out, view_id, view_id_out},
+    primitives::{enum_conversions, service_name, service_names, slot, slot_to_pb, view_id, view_id_to_pb},
     safety,
     values::millis,
 };
 
-enum_conversions!(unit_state_out, unit_state, UnitState, pb::UnitState, "unit.state", {
+enum_conversions!(unit_state_to_pb, unit_state, UnitState, pb::UnitState, "unit.state", {
     Waiting, Claiming, Starting, Ready, Backoff, Stopping, Frozen, Failed
 });
 
-enum_conversions!(reach_out, reach, Reach, pb::Reach, "standing.networks", { Down, Alone, Linked });
+enum_conversions!(reach_to_pb, reach, Reach, pb::Reach, "standing.networks", { Down, Alone, Linked });
 
-enum_conversions!(phase_out, phase, Phase, pb::ParticipantPhase, "participant.phase", { Prepare, Recover, Resume });
+enum_conversions!(phase_to_pb, phase, Phase, pb::ParticipantPhase, "participant.phase", { Prepare, Recover, Resume });
 
-pub(super) fn message_out(message: &RecoveryMessage) -> pb::RecoveryTalk {
+pub(super) fn message_to_pb(message: &RecoveryMessage) -> pb::RecoveryTalk {
     let (epoch, message) = match message {
         RecoveryMessage::StatusRequest { epoch, view } => {
-            (epoch, Talk::Muster(pb::Muster { view: Some(view_id_out(view)) }))
+            (epoch, Talk::Muster(pb::Muster { view: Some(view_id_to_pb(view)) }))
         }
         RecoveryMessage::StatusReport(StatusReport { epoch, leaving, networks, units, participants, safety }) => {
-            let participants = participants.iter().map(participant_out).collect();
-            let units = units.iter().map(unit_out).collect();
-            let networks = networks.iter().map(network_out).collect();
-            let safety = safety.as_deref().map(safety::node_out);
+            let participants = participants.iter().map(participant_to_pb).collect();
+            let units = units.iter().map(unit_to_pb).collect();
+            let networks = networks.iter().map(network_to_pb).collect();
+            let safety = safety.as_deref().map(safety::node_to_pb);
             (epoch, Talk::Standing(pb::Standing { leaving: *leaving, units, participants, networks, safety }))
         }
         RecoveryMessage::Definitions { epoch, services } => {
-            let services = services.iter().map(|service| service_out(service)).collect();
+            let services = services.iter().map(|service| service_to_pb(service)).collect();
             (epoch, Talk::Definitions(pb::Definitions { services }))
         }
-        RecoveryMessage::Orders(orders) => (&orders.epoch, Talk::Orders(orders_out(orders))),
+        RecoveryMessage::Orders(orders) => (&orders.epoch, Talk::Orders(orders_to_pb(orders))),
         RecoveryMessage::TicketRequest { epoch, sent_at: requested_at } => {
             (epoch, Talk::TicketRequest(pb::TicketRequest { asked: requested_at.as_nanos() }))
         }
         RecoveryMessage::TicketLeases { epoch, sent_at: requested_at, leases } => {
-            let leases = leases.iter().map(lease_out).collect();
+            let leases = leases.iter().map(lease_to_pb).collect();
             (epoch, Talk::TicketLeases(pb::TicketLeases { asked: requested_at.as_nanos(), leases }))
         }
     };
@@ -77,9 +77,9 @@ pub(super) fn message(from: pb::RecoveryTalk) -> Result<RecoveryMessage, WireErr
             stage: stage(from.stage, from.level)?,
             units: list("orders.units", from.units, order)?,
             node: Box::new(safety::orders(from.node.unwrap_or_default())?),
-            forget: list("orders.forget", from.forget, slot)?,
+            reset_failures: list("orders.forget", from.forget, slot)?,
             participants: list("orders.participants", from.participants, |from| Ok((from.id, phase(from.phase)?)))?,
-            lost: service_names("orders.lost_tickets", from.lost_tickets)?,
+            lost_tickets: service_names("orders.lost_tickets", from.lost_tickets)?,
         }),
         Talk::TicketRequest(from) => RecoveryMessage::TicketRequest { epoch, sent_at: Instant::from_nanos(from.asked) },
         Talk::TicketLeases(from) => RecoveryMessage::TicketLeases {
@@ -90,7 +90,7 @@ pub(super) fn message(from: pb::RecoveryTalk) -> Result<RecoveryMessage, WireErr
     })
 }
 
-fn lease_out(lease: &TicketLease) -> pb::TicketLease {
+fn lease_to_pb(lease: &TicketLease) -> pb::TicketLease {
     pb::TicketLease {
         ticket: lease.ticket.to_string(),
         left_millis: millis(lease.left),
@@ -114,7 +114,7 @@ fn token(epoch: u64, counter: u64) -> Option<Token> {
 }
 
 /// Converts a service and its version to protobuf.
-pub fn service_out(service: &Service) -> pb::VersionedService {
+pub fn service_to_pb(service: &Service) -> pb::VersionedService {
     pb::VersionedService { version: service.version, definition: service.body.to_vec(), revision: service.revision }
 }
 
@@ -126,13 +126,13 @@ pub fn service(from: pb::VersionedService) -> Result<Arc<Service>, WireError> {
     Ok(Arc::new(service))
 }
 
-fn unit_out(unit: &UnitReport) -> pb::UnitReport {
+fn unit_to_pb(unit: &UnitReport) -> pb::UnitReport {
     pb::UnitReport {
-        slot: Some(slot_out(&unit.slot)),
+        slot: Some(slot_to_pb(&unit.slot)),
         version: unit.version,
         generation: unit.generation,
         level: unit.level,
-        state: unit_state_out(unit.state),
+        state: unit_state_to_pb(unit.state),
         tries: unit.tries,
         token_epoch: unit.token.map_or(0, |token| token.epoch.0),
         token_counter: unit.token.map_or(0, |token| token.counter),
@@ -141,7 +141,7 @@ fn unit_out(unit: &UnitReport) -> pb::UnitReport {
         late: unit.late,
         kept: unit.in_maintenance,
         unattended: unit.unattended,
-        safety: Some(safety::unit_out(unit.safety)),
+        safety: Some(safety::unit_to_pb(unit.safety)),
     }
 }
 
@@ -164,8 +164,8 @@ fn unit(from: pb::UnitReport) -> Result<UnitReport, WireError> {
     })
 }
 
-fn network_out((network, reach): (&Network, &Reach)) -> pb::NetworkReach {
-    pb::NetworkReach { network: network.to_string(), reach: reach_out(*reach) }
+fn network_to_pb((network, reach): (&Network, &Reach)) -> pb::NetworkReach {
+    pb::NetworkReach { network: network.to_string(), reach: reach_to_pb(*reach) }
 }
 
 fn network(from: pb::NetworkReach) -> Result<(Network, Reach), WireError> {
@@ -173,13 +173,13 @@ fn network(from: pb::NetworkReach) -> Result<(Network, Reach), WireError> {
     Ok((Network::new(&from.network).map_err(|source| WireError::Name { field, source })?, reach))
 }
 
-fn participant_out(report: &ParticipantReport) -> pb::ParticipantReport {
+fn participant_to_pb(report: &ParticipantReport) -> pb::ParticipantReport {
     pb::ParticipantReport {
         id: report.id,
         name: report.name.to_string(),
         level: report.level,
         requires: report.requires.iter().map(ServiceName::to_string).collect(),
-        phase: phase_out(report.phase),
+        phase: phase_to_pb(report.phase),
         done: report.done,
         isolated: report.isolated,
     }
@@ -197,22 +197,22 @@ fn participant(from: pb::ParticipantReport) -> Result<ParticipantReport, WireErr
     })
 }
 
-fn orders_out(orders: &Orders) -> pb::Orders {
+fn orders_to_pb(orders: &Orders) -> pb::Orders {
     let (stage, level) = match orders.stage {
         Stage::Prepare => (pb::Stage::Prepare, 0),
         Stage::Level(level) => (pb::Stage::Level, level),
         Stage::Resume => (pb::Stage::Resume, 0),
         Stage::Recovered => (pb::Stage::Recovered, 0),
     };
-    let participant = |(id, phase): &(u64, Phase)| pb::ParticipantOrder { id: *id, phase: phase_out(*phase) };
+    let participant = |(id, phase): &(u64, Phase)| pb::ParticipantOrder { id: *id, phase: phase_to_pb(*phase) };
     pb::Orders {
         stage: stage.into(),
         level,
-        units: orders.units.iter().map(order_out).collect(),
-        forget: orders.forget.iter().map(slot_out).collect(),
+        units: orders.units.iter().map(order_to_pb).collect(),
+        forget: orders.reset_failures.iter().map(slot_to_pb).collect(),
         participants: orders.participants.iter().map(participant).collect(),
-        node: Some(safety::orders_out(&orders.node)),
-        lost_tickets: orders.lost.iter().map(ToString::to_string).collect(),
+        node: Some(safety::orders_to_pb(&orders.node)),
+        lost_tickets: orders.lost_tickets.iter().map(ToString::to_string).collect(),
     }
 }
 
@@ -226,9 +226,9 @@ fn stage(from: i32, level: u32) -> Result<Stage, WireError> {
     }
 }
 
-fn order_out(order: &UnitOrder) -> pb::UnitOrder {
+fn order_to_pb(order: &UnitOrder) -> pb::UnitOrder {
     pb::UnitOrder {
-        slot: Some(slot_out(&order.slot)),
+        slot: Some(slot_to_pb(&order.slot)),
         level: order.level,
         version: order.version,
         generation: order.generation,
@@ -236,7 +236,7 @@ fn order_out(order: &UnitOrder) -> pb::UnitOrder {
         revision: order.revision,
         keep: order.keep,
         failback: order.failback,
-        guard: Some(safety::guard_out(order.guard)),
+        guard: Some(safety::guard_to_pb(order.guard)),
     }
 }
 
@@ -267,7 +267,7 @@ mod tests {
     };
     use quorate_proto::v1::{self, service::Kind};
 
-    use super::{definition, message, message_out, pb};
+    use super::{definition, message, message_to_pb, pb};
 
     fn slot(index: u32) -> Slot {
         Slot { service: ServiceName::new("web").unwrap(), index }
@@ -338,9 +338,9 @@ mod tests {
                 epoch,
                 stage,
                 units: vec![order.clone()],
-                forget: vec![slot(0)],
+                reset_failures: vec![slot(0)],
                 participants: vec![(4, Phase::Recover)],
-                lost: vec![ServiceName::new("shop").unwrap()],
+                lost_tickets: vec![ServiceName::new("shop").unwrap()],
             })
         };
         let reaches = [("a", Reach::Down), ("b", Reach::Alone), ("c", Reach::Linked)];
@@ -373,7 +373,7 @@ mod tests {
     #[test]
     fn every_message_survives_the_wire() {
         for sample in messages() {
-            assert_eq!(message(message_out(&sample)), Ok(sample));
+            assert_eq!(message(message_to_pb(&sample)), Ok(sample));
         }
     }
 

@@ -14,13 +14,13 @@ use quorate_proto::peer::v1 as pb;
 
 use super::{
     bounds::{WireError, id, list, name, required, text, truncate},
-    primitives::{enum_conversions, identity, identity_out, nanos, service_name, service_names, slot, slot_out},
+    primitives::{enum_conversions, identity, identity_to_pb, nanos, service_name, service_names, slot, slot_to_pb},
     site,
 };
 
-enum_conversions!(action_out, action, FenceAction, pb::FenceAction, "job.action", { Off, Status, On });
+enum_conversions!(action_to_pb, action, FenceAction, pb::FenceAction, "job.action", { Off, Status, On });
 
-pub(super) fn term_out(term: WatchdogTerm) -> pb::WatchdogTerm {
+pub(super) fn term_to_pb(term: WatchdogTerm) -> pb::WatchdogTerm {
     pb::WatchdogTerm { revision: term.revision, timeout_nanos: nanos(term.timeout) }
 }
 
@@ -28,7 +28,7 @@ pub(super) fn term(from: pb::WatchdogTerm) -> WatchdogTerm {
     WatchdogTerm { revision: from.revision, timeout: Duration::from_nanos(from.timeout_nanos) }
 }
 
-pub(super) fn device_out(device: &Arc<Device>) -> pb::VersionedDevice {
+pub(super) fn device_to_pb(device: &Arc<Device>) -> pb::VersionedDevice {
     pb::VersionedDevice { revision: device.revision, definition: device.body.to_vec() }
 }
 
@@ -36,7 +36,7 @@ pub(super) fn device(from: pb::VersionedDevice) -> Result<Arc<Device>, WireError
     definition::device::stored(from.revision, &from.definition).map_err(WireError::Service)
 }
 
-pub(super) fn unit_out(from: UnitSafety) -> pb::UnitSafety {
+pub(super) fn unit_to_pb(from: UnitSafety) -> pb::UnitSafety {
     pb::UnitSafety {
         serial: from.serial,
         loss_nanos: nanos(from.loss_time),
@@ -47,7 +47,7 @@ pub(super) fn unit_out(from: UnitSafety) -> pb::UnitSafety {
         precedes_failed_stop: from.precedes_failed_stop,
         is_recent: from.is_recent,
         failed_change: from.failed_change,
-        watchdog: from.watchdog.map(term_out),
+        watchdog: from.watchdog.map(term_to_pb),
     }
 }
 
@@ -66,7 +66,7 @@ pub(super) fn unit(from: pb::UnitSafety) -> UnitSafety {
     }
 }
 
-pub(super) fn guard_out(Guard { needs_duty, duty, failed_change, stop_delay, watchdog }: Guard) -> pb::Guard {
+pub(super) fn guard_to_pb(Guard { needs_duty, duty, failed_change, stop_delay, watchdog }: Guard) -> pb::Guard {
     pb::Guard { needs_duty, duty, failed_change, stop_delay_nanos: nanos(stop_delay), watchdog }
 }
 
@@ -74,7 +74,7 @@ pub(super) fn guard(pb::Guard { needs_duty, duty, failed_change, stop_delay_nano
     Guard { needs_duty, duty, failed_change, stop_delay: Duration::from_nanos(stop_delay_nanos), watchdog }
 }
 
-pub(super) fn node_out(from: &NodeSafety) -> pb::NodeSafety {
+pub(super) fn node_to_pb(from: &NodeSafety) -> pb::NodeSafety {
     let result = |(id, result): (&u64, &FenceResult)| pb::FenceResult {
         id: *id,
         is_off: *result == FenceResult::Off,
@@ -82,7 +82,7 @@ pub(super) fn node_out(from: &NodeSafety) -> pb::NodeSafety {
     };
     let armed = from.watchdog.clone().and_then(Result::ok);
     pb::NodeSafety {
-        identity: Some(identity_out(&from.identity)),
+        identity: Some(identity_to_pb(&from.identity)),
         machine: from.machine,
         former_ids: from.former_ids.iter().map(|id| id.0.to_vec()).collect(),
         probes: from
@@ -95,12 +95,12 @@ pub(super) fn node_out(from: &NodeSafety) -> pb::NodeSafety {
         probe_failures: from.failed_probes.iter().map(|(name, reason)| (name.to_string(), truncate(reason))).collect(),
         not_installed: from.not_installed.iter().map(ToString::to_string).collect(),
         results: from.results.iter().map(result).collect(),
-        watchdog: armed.map(|watchdog| term_out(watchdog.term)),
+        watchdog: armed.map(|watchdog| term_to_pb(watchdog.term)),
         watchdog_is_weak: armed.is_some_and(|watchdog| watchdog.is_weak),
         watchdog_failure: from.watchdog.clone().and_then(Result::err).as_deref().map(truncate),
         shuts_down: from.shuts_down,
         maintenance_revision: from.maintenance_revision,
-        site: from.site.as_deref().map(site::state_out),
+        site: from.site.as_deref().map(site::state_to_pb),
     }
 }
 
@@ -134,18 +134,18 @@ pub(super) fn node(from: pb::NodeSafety) -> Result<NodeSafety, WireError> {
     })
 }
 
-pub(super) fn orders_out(from: &NodeOrders) -> pb::NodeOrders {
+pub(super) fn orders_to_pb(from: &NodeOrders) -> pb::NodeOrders {
     let job = |job: &FenceJob| pb::FenceJob {
         id: job.id,
-        device: Some(device_out(&job.device)),
+        device: Some(device_to_pb(&job.device)),
         target: job.target.to_string(),
-        action: action_out(job.action),
+        action: action_to_pb(job.action),
     };
     pb::NodeOrders {
         probes: from.probes.iter().map(ToString::to_string).collect(),
-        strays: from.strays.iter().map(slot_out).collect(),
+        strays: from.strays.iter().map(slot_to_pb).collect(),
         jobs: from.jobs.iter().map(job).collect(),
-        watchdog: from.watchdog.as_ref().map(device_out),
+        watchdog: from.watchdog.as_ref().map(device_to_pb),
         stop_nanos: nanos(from.stop_time),
         in_maintenance: from.in_maintenance,
         shuts_down: from.shuts_down,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_core::{
     types::ServiceName,
-    wire::{SiteState, SiteTicket, Trouble},
+    wire::{SiteProblem, SiteState, SiteTicket},
 };
 use quorate_proto::peer::v1 as pb;
 
@@ -13,10 +13,10 @@ use super::{
     primitives::{nanos, service_name, service_names},
 };
 
-pub(super) fn state_out(SiteState { ready, tickets, in_use, failed_stops }: &SiteState) -> pb::SiteState {
+pub(super) fn state_to_pb(SiteState { ready, tickets, in_use, failed_stops }: &SiteState) -> pb::SiteState {
     pb::SiteState {
         ready: ready.iter().map(ToString::to_string).collect(),
-        tickets: tickets.iter().map(ticket_out).collect(),
+        tickets: tickets.iter().map(ticket_to_pb).collect(),
         tickets_in_use: in_use.iter().flatten().map(ToString::to_string).collect(),
         has_unknown_process: in_use.is_none(),
         failed_stops: failed_stops.iter().map(|(ticket, service)| (ticket.to_string(), service.to_string())).collect(),
@@ -37,14 +37,14 @@ pub(super) fn state(from: pb::SiteState) -> Result<SiteState, WireError> {
     })
 }
 
-fn ticket_out(
-    (name, SiteTicket { slowest, trouble, requires_fencing, is_disabled }): (&ServiceName, &SiteTicket),
+fn ticket_to_pb(
+    (name, SiteTicket { slowest, problem: trouble, requires_fencing, is_disabled }): (&ServiceName, &SiteTicket),
 ) -> pb::SiteTicket {
     let kind = match trouble {
         None => pb::Trouble::Unspecified,
-        Some((Trouble::EarlierFailure, _)) => pb::Trouble::EarlierFailure,
-        Some((Trouble::Failure, _)) => pb::Trouble::Failure,
-        Some((Trouble::NoNode, _)) => pb::Trouble::NoNode,
+        Some((SiteProblem::EarlierFailure, _)) => pb::Trouble::EarlierFailure,
+        Some((SiteProblem::Failure, _)) => pb::Trouble::Failure,
+        Some((SiteProblem::NoNode, _)) => pb::Trouble::NoNode,
     };
     pb::SiteTicket {
         ticket: name.to_string(),
@@ -60,14 +60,14 @@ fn ticket_out(
 fn ticket(from: pb::SiteTicket) -> Result<(ServiceName, SiteTicket), WireError> {
     let kind = match from.trouble() {
         pb::Trouble::Unspecified => None,
-        pb::Trouble::EarlierFailure => Some(Trouble::EarlierFailure),
-        pb::Trouble::Failure => Some(Trouble::Failure),
-        pb::Trouble::NoNode => Some(Trouble::NoNode),
+        pb::Trouble::EarlierFailure => Some(SiteProblem::EarlierFailure),
+        pb::Trouble::Failure => Some(SiteProblem::Failure),
+        pb::Trouble::NoNode => Some(SiteProblem::NoNode),
     };
     let slowest = service_name("site.slowest_service", &from.slowest_service)?;
     let ticket = SiteTicket {
         slowest: (slowest, Duration::from_nanos(from.loss_timeout_nanos)),
-        trouble: kind.zip(Some(text("site.why", from.why)?)),
+        problem: kind.zip(Some(text("site.why", from.why)?)),
         requires_fencing: from.requires_fencing,
         is_disabled: from.is_disabled,
     };
@@ -81,11 +81,11 @@ mod tests {
     #[test]
     fn state_survives_the_wire() {
         let name = |text: &str| ServiceName::new(text).unwrap();
-        for kind in [None, Some(Trouble::EarlierFailure), Some(Trouble::Failure), Some(Trouble::NoNode)] {
+        for kind in [None, Some(SiteProblem::EarlierFailure), Some(SiteProblem::Failure), Some(SiteProblem::NoNode)] {
             let trouble = kind.map(|kind| (kind, "db keeps failing".to_owned()));
             let ticket = SiteTicket {
                 slowest: (name("db"), Duration::from_secs(2)),
-                trouble,
+                problem: trouble,
                 requires_fencing: kind.is_some(),
                 is_disabled: kind.is_none(),
             };
@@ -95,7 +95,7 @@ mod tests {
                 in_use: kind.map(|_| [name("shop")].into()),
                 failed_stops: [(name("shop"), name("db"))].into(),
             };
-            assert_eq!(state(state_out(&site)), Ok(site));
+            assert_eq!(state(state_to_pb(&site)), Ok(site));
         }
     }
 }

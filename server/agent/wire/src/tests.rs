@@ -120,7 +120,7 @@ fn report() -> Arc<Report> {
         unreached: vec![Unreached {
             name: name("n4"),
             losses: LOSSES.iter().map(|loss| (Some(network("default")), *loss)).collect(),
-            held: true,
+            is_damped: true,
             relayed: true,
         }],
         unresponsive: vec![name("n5")],
@@ -148,7 +148,7 @@ fn quorum_messages() -> Vec<QuorumMessage> {
     let (cluster, to) = (ClusterUid([3; 16]), ClusterUid([4; 16]));
     let voters = vec![Voter { id: NodeId([1; 16]), name: name("n1") }];
     vec![
-        QuorumMessage::Found { cluster, voters: voters.clone() },
+        QuorumMessage::Bootstrap { cluster, voters: voters.clone() },
         QuorumMessage::Next {
             grant: grant.clone(),
             voter_sets: voter_sets(),
@@ -159,8 +159,8 @@ fn quorum_messages() -> Vec<QuorumMessage> {
         QuorumMessage::Complete { epoch },
         QuorumMessage::Outdated { epoch },
         QuorumMessage::Support { epoch },
-        QuorumMessage::Account { view: view.clone() },
-        QuorumMessage::Accounted { view, left },
+        QuorumMessage::GetLeaseTime { view: view.clone() },
+        QuorumMessage::LeaseTime { view, left },
         QuorumMessage::Granted { grant, cluster },
         QuorumMessage::Voters { index: 12, voters },
         QuorumMessage::Resigned,

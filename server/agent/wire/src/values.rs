@@ -25,7 +25,7 @@ pub fn parse_path(text: &str) -> Result<Path, WireError> {
 
 /// Encodes a change for the log.
 #[must_use]
-pub fn change_out(change: &ValuesChange) -> pb::ValuesChange {
+pub fn change_to_pb(change: &ValuesChange) -> pb::ValuesChange {
     let condition = |condition: &Condition| match condition {
         Condition::Modified { path, revision } => pb::ValueCondition {
             path: path.to_string(),
@@ -96,7 +96,7 @@ pub fn change(from: pb::ValuesChange) -> Result<ValuesChange, WireError> {
 
 /// Encodes an outcome.
 #[must_use]
-pub fn outcome_out(outcome: &Outcome) -> pb::ValuesOutcome {
+pub fn outcome_to_pb(outcome: &Outcome) -> pb::ValuesOutcome {
     let kind = match outcome {
         Outcome::Done { revision, changed, lease } => {
             OutcomeKind::Done(pb::MadeChange { revision: *revision, changed: *changed, lease: *lease })
@@ -137,7 +137,7 @@ pub fn outcome(from: pb::ValuesOutcome) -> Result<Outcome, WireError> {
     })
 }
 
-fn value_out(path: &Path, value: &Value) -> StoredValue {
+fn value_to_pb(path: &Path, value: &Value) -> StoredValue {
     StoredValue {
         path: path.to_string(),
         value: value.value.to_vec(),
@@ -158,8 +158,11 @@ fn value(from: StoredValue) -> Result<(Path, Value), WireError> {
 
 /// Encodes a page.
 #[must_use]
-pub fn page_out(page: &Page) -> pb::ValuesPage {
-    pb::ValuesPage { values: page.values.iter().map(|(path, value)| value_out(path, value)).collect(), more: page.more }
+pub fn page_to_pb(page: &Page) -> pb::ValuesPage {
+    pb::ValuesPage {
+        values: page.values.iter().map(|(path, value)| value_to_pb(path, value)).collect(),
+        more: page.more,
+    }
 }
 
 /// Reads a page of values.
@@ -172,11 +175,11 @@ pub fn page(revision: u64, from: pb::ValuesPage) -> Result<Page, WireError> {
 
 /// Encodes changes.
 #[must_use]
-pub fn changes_out(since: ChangesSince) -> pb::ValuesNews {
+pub fn changes_to_pb(since: ChangesSince) -> pb::ValuesNews {
     let change = |changed: &Arc<ChangeEvent>| pb::ValueNews {
         revision: changed.revision,
         path: changed.path.to_string(),
-        value: changed.value.as_ref().map(|value| value_out(&changed.path, value)),
+        value: changed.value.as_ref().map(|value| value_to_pb(&changed.path, value)),
     };
     match since {
         ChangesSince::Compacted => pb::ValuesNews { forgotten: true, ..<_>::default() },
@@ -211,7 +214,7 @@ pub fn millis(time: Duration) -> u64 {
 
 /// Encodes a query.
 #[must_use]
-pub fn query_out(query: Query) -> pb::ReadValues {
+pub fn query_to_pb(query: Query) -> pb::ReadValues {
     let Query { path, range: PathRange { prefix, start, end }, after, count, paths_only, revision, replaced } = query;
     let path = path.map(|path| path.to_string()).unwrap_or_default();
     pb::ReadValues { path, prefix, after, count, paths_only, revision, start, end, replaced }
@@ -229,7 +232,7 @@ pub fn query(from: pb::ReadValues) -> Result<Query, WireError> {
 
 /// Encodes a cleanup.
 #[must_use]
-pub fn cleanup_out(Cleanup { revision, history_bytes, request, leases }: Cleanup) -> pb::ValuesCleanup {
+pub fn cleanup_to_pb(Cleanup { revision, history_bytes, request, leases }: Cleanup) -> pb::ValuesCleanup {
     pb::ValuesCleanup { revision, history_bytes, request, leases }
 }
 

@@ -35,7 +35,7 @@ pub(crate) struct LogStore(pub DiskWriter);
 impl Disk {
     /// Returns the id of the last entry, or of the last purged entry if the log is empty.
     pub(crate) fn last_log_id(&self) -> io::Result<Option<LogId>> {
-        // Read `ahead` first: an entry that has left it by then is in the database.
+        // Read `buffer` first: an entry that has left it by then is in the database.
         let buffered = self.buffer.last();
         self.read(|read| buffered?.map_or_else(|| read_last_log_id(read), |id| Ok(Some(id))))
     }
@@ -82,7 +82,7 @@ impl Disk {
 
     fn read_into(&self, batch: &mut EntryBatch, range: impl RangeBounds<u64>) -> io::Result<()> {
         let start = range.start_bound().cloned();
-        // Read `ahead` first: an entry that has left it by then is in the database.
+        // Read `buffer` first: an entry that has left it by then is in the database.
         let buffered = self.buffer.entries((start, range.end_bound().cloned()));
         let buffered = buffered.map_err(|error| self.record_failure("read", error))?;
         let first = buffered.first().map(|(entry, _)| entry.log_id.index);

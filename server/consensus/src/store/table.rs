@@ -31,7 +31,7 @@ pub(super) const VOTE: &str = "vote";
 pub(super) const PURGED: &str = "purged";
 /// A position up to which the log was known to be committed. It may be outdated.
 pub(super) const COMMITTED: &str = "committed";
-/// The state of the journal: a [`Mark`](super::journal::Mark).
+/// The state of the journal: a [`JournalMark`](super::journal::JournalMark).
 pub(super) const JOURNAL: &str = "journal";
 
 pub(super) fn get_meta<T: DeserializeOwned>(

@@ -121,8 +121,13 @@ impl AccessState {
                 }
             };
             if let Some(account) = account {
-                let weak = credentials.weak || credential.starts_with("os:") && !credentials.is_unix_socket;
-                return Ok(Subject { account: account.clone(), credential: credential.clone(), superuser, weak });
+                let is_weak = credentials.weak || credential.starts_with("os:") && !credentials.is_unix_socket;
+                return Ok(Subject {
+                    account: account.clone(),
+                    credential: credential.clone(),
+                    superuser,
+                    weak: is_weak,
+                });
             }
         }
         let credential = credentials.shows.first().cloned().unwrap_or_default();

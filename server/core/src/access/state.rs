@@ -97,8 +97,8 @@ impl AccessState {
         }
         if !same_cluster {
             // Everybody has the rights of `anonymous`, so a cluster that enforces its rules does not import them.
-            let is_wanted = |name: &str| name != ANONYMOUS || previous.mode != AccessMode::Enforced;
-            for (name, account) in backup.rules.accounts().iter().filter(|(name, _)| is_wanted(name)) {
+            let should_import = |name: &str| name != ANONYMOUS || previous.mode != AccessMode::Enforced;
+            for (name, account) in backup.rules.accounts().iter().filter(|(name, _)| should_import(name)) {
                 let mut account = account.clone();
                 account.shows.retain(|credential| self.rules.account_of(credential).is_none());
                 self.rules.add(name, account);

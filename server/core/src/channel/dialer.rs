@@ -50,11 +50,11 @@ impl Dialer {
             target.wanted || target.conn.is_some()
         });
         for (address, peer) in wanted {
-            let other_first = peer.as_ref().is_some_and(|peer| *peer < self.me);
+            let peer_dials_first = peer.as_ref().is_some_and(|peer| *peer < self.me);
             let target = self.targets.entry(address.clone()).or_insert(Target {
                 peer: None,
                 attempts: 0,
-                due: if other_first { now + self.grace } else { now },
+                due: if peer_dials_first { now + self.grace } else { now },
                 conn: None,
                 wanted: true,
             });

@@ -60,7 +60,7 @@ struct KnownStart {
 impl Gate {
     /// Creates the gate of a node that has no view yet.
     pub fn new(cluster: Arc<str>, me: Identity) -> Self {
-        let (evicted, start, seats) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        let (evicted, last_starts, seats) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
         let (features_used, seeds, wanted, stored_starts) = <_>::default();
         Self {
             cluster,
@@ -73,7 +73,7 @@ impl Gate {
             features_used,
             leaving: false,
             has_quorum: false,
-            last_starts: start,
+            last_starts,
             stored_starts,
             seats,
         }
@@ -142,12 +142,13 @@ impl Gate {
             let text = format!("the cluster names differ: {:?} and {:?}", hello.cluster, self.cluster);
             return Err((Refusal::WrongCluster, text));
         }
-        let member = || Some(&self.view.as_ref()?.member(&peer.name)?.identity);
+        let member_identity = || Some(&self.view.as_ref()?.member(&peer.name)?.identity);
         if let (Some(theirs), Some(ours)) = (hello.uid, self.uid)
             && theirs != ours
         {
             // A member of the view is not refused: it is about to join the forced cluster.
-            if ours.supersedes(theirs) && member().is_none_or(|member| member.id != peer.id) {
+            if ours.supersedes(theirs) && member_identity().is_none_or(|member_identity| member_identity.id != peer.id)
+            {
                 // The data folders of a site also hold the site's own data.
                 let remedy =
                     if hello.seat.is_some() { "change above.rejoin on the agents" } else { "empty the data folder" };
@@ -183,8 +184,8 @@ impl Gate {
                 format!("another node represents the site {} since its epoch {new}: epoch {old} is over", peer.name);
             return Err((Refusal::StaleBoot, text));
         }
-        let holder = if peer.name == self.me.name { Some(&self.me) } else { live.or_else(member) };
-        holder.map_or(Ok(()), |holder| check_name(peer, holder))?;
+        let name_owner = if peer.name == self.me.name { Some(&self.me) } else { live.or_else(member_identity) };
+        name_owner.map_or(Ok(()), |name_owner| check_name(peer, name_owner))?;
         let running = if peer.name == self.me.name { Some(&self.me) } else { live.filter(|_| is_responsive) };
         if running.is_some_and(|running| running.id == peer.id && running.boot != peer.boot) {
             let text =
@@ -218,20 +219,20 @@ fn check_start(hello: &Hello, known: KnownStart, has_moved: bool) -> Result<(), 
 }
 
 /// If two identities have one name, the newcomer is refused. A later boot of the same data folder is the same node.
-fn check_name(peer: &Identity, holder: &Identity) -> Result<(), (Refusal, String)> {
+fn check_name(peer: &Identity, name_owner: &Identity) -> Result<(), (Refusal, String)> {
     let name = &peer.name;
-    if peer.id != holder.id {
+    if peer.id != name_owner.id {
         let text = format!("another node already has the name {name}: set a different node_name");
         return Err((Refusal::NameTaken, text));
     }
-    if peer.boot.count == holder.boot.count && peer.boot.id != holder.boot.id {
+    if peer.boot.count == name_owner.boot.count && peer.boot.id != name_owner.boot.id {
         let text = format!(
             "{name} is already running with a copy of this data folder: keep one agent, and start the other with an empty folder"
         );
         return Err((Refusal::NameTaken, text));
     }
-    if peer.boot.count < holder.boot.count {
-        let (old, new) = (peer.boot.count, holder.boot.count);
+    if peer.boot.count < name_owner.boot.count {
+        let (old, new) = (peer.boot.count, name_owner.boot.count);
         let text = format!("start {old} of {name} has ended: start {new} of the same data folder is known");
         return Err((Refusal::StaleBoot, text));
     }

@@ -25,9 +25,9 @@ impl Channels {
             return report_invalid(id, "a second introduction", out);
         }
         if let Err((reason, text)) = self.check_hello(now, &hello) {
-            let newest = self.gate.newest_start(&hello, reason);
+            let newest_start = self.gate.newest_start(&hello, reason);
             let (peer, remote) = (Some(hello.identity.name), channel.remote.clone());
-            self.send(id, Frame::Refuse { reason, text: text.clone(), newest }, out);
+            self.send(id, Frame::Refuse { reason, text: text.clone(), newest: newest_start }, out);
             self.drop_channel(id, out);
             if reason != Refusal::Myself {
                 out.push(Effect::Refused { peer, remote, reason, text });
@@ -60,8 +60,8 @@ impl Channels {
                 None => self.complete_handshake(now, id, hello, out),
             },
             Err((reason, text)) => {
-                let newest = self.gate.newest_start(&hello, reason);
-                self.send(id, Frame::Refuse { reason, text: text.clone(), newest }, out);
+                let newest_start = self.gate.newest_start(&hello, reason);
+                self.send(id, Frame::Refuse { reason, text: text.clone(), newest: newest_start }, out);
                 out.push(Effect::Refused { peer: Some(hello.identity.name), remote, reason, text });
                 self.close_refused(now, id, out);
             }
@@ -83,7 +83,7 @@ impl Channels {
         id: &ChannelId,
         reason: Refusal,
         text: String,
-        newest: Option<u64>,
+        newest_start: Option<u64>,
         out: Out<'_>,
     ) {
         let Some(channel) = self.table.get(id) else { return };
@@ -96,8 +96,8 @@ impl Channels {
         if reason == Refusal::Superseded && channel.dialled {
             out.push(Effect::Superseded);
         }
-        if let Some(newest) = newest {
-            out.push(Effect::Outdated { newest });
+        if let Some(newest_start) = newest_start {
+            out.push(Effect::Outdated { newest: newest_start });
         }
         self.close_refused(now, id, out);
     }

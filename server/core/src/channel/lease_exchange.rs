@@ -28,21 +28,21 @@ impl Channels {
     pub fn set_leases(&mut self, now: Instant, leases: Leases, out: Out<'_>) {
         self.leases = leases;
         let Leases { lease, vote } = self.leases.clone();
-        let is_old_lease = |name: &NodeName, peer: &Peer| {
-            let is_old = |lease: &Lease| {
+        let lacks_lease = |name: &NodeName, peer: &Peer| {
+            let differs_from_sent = |lease: &Lease| {
                 peer.sent_lease.0 != lease.epoch
                     || lease.is_forwarded && peer.sent_lease.1 + self.heartbeat <= lease.until
             };
-            lease.as_ref().is_some_and(|lease| lease.recipients.contains(name) && is_old(lease))
+            lease.as_ref().is_some_and(|lease| lease.recipients.contains(name) && differs_from_sent(lease))
         };
-        let is_old_vote = |name: &NodeName, peer: &Peer| {
+        let lacks_vote = |name: &NodeName, peer: &Peer| {
             let version = |vote: &LeaseVote| (vote.epoch, vote.voter_sets.number);
             vote.as_ref().is_some_and(|vote| vote.recipients.contains(name) && peer.sent_vote != version(vote))
         };
         let needs_update = |peer: &Peer| {
             let name = &peer.hello.identity.name;
             let is_full_rate = peer.liveness.period() <= self.heartbeat && peer.up_since.is_some();
-            let is_outdated = is_old_lease(name, peer) || is_old_vote(name, peer);
+            let is_outdated = lacks_lease(name, peer) || lacks_vote(name, peer);
             is_full_rate && is_outdated && peer.liveness.received_within(now, self.heartbeat * MAX_SILENT_HEARTBEATS)
         };
         let is_up_to_date =
@@ -70,9 +70,9 @@ impl Channels {
         id: &ChannelId,
         out: Out<'_>,
     ) -> (Option<Validity>, Option<Vote>) {
-        let limit = self.heartbeat * MAX_SILENT_HEARTBEATS;
+        let max_silence = self.heartbeat * MAX_SILENT_HEARTBEATS;
         let Some(peer) = self.table.get_mut(id).and_then(Channel::peer_mut) else { return (None, None) };
-        if peer.up_since.is_none() || !peer.liveness.received_within(now, limit) {
+        if peer.up_since.is_none() || !peer.liveness.received_within(now, max_silence) {
             return (None, None);
         }
         let name = &peer.hello.identity.name;
@@ -100,10 +100,10 @@ impl Channels {
     /// Reads the lease and the vote of a heartbeat. Both count from a moment that lies before the sending.
     pub(super) fn on_leases(&mut self, id: &ChannelId, beat: &Beat, out: Out<'_>) {
         let Some(peer) = self.table.get(id).and_then(Channel::peer) else { return };
-        if let Some(since) =
+        if let Some(valid_from) =
             peer.liveness.earliest_send_time(beat).filter(|_| beat.lease.is_some() || beat.vote.is_some())
         {
-            let until = |validity: Validity| since + shorten_for_drift(validity.left);
+            let until = |validity: Validity| valid_from + shorten_for_drift(validity.left);
             let lease = beat.lease.map(|validity| (validity.epoch, until(validity)));
             let vote =
                 beat.vote.as_ref().map(|vote| (vote.validity.epoch, until(vote.validity), vote.voter_sets.clone()));

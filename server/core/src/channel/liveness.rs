@@ -14,7 +14,7 @@ const SEND_HISTORY: u64 = 64;
 pub struct Liveness {
     sent: u64,
     sent_at: [Instant; SEND_HISTORY as usize],
-    echoed: u64,
+    last_echoed: u64,
     echoed_at: Instant,
     last_received: u64,
     received_at: Instant,
@@ -57,7 +57,7 @@ impl Liveness {
         Self {
             sent: 0,
             sent_at: [now; SEND_HISTORY as usize],
-            echoed: 0,
+            last_echoed: 0,
             echoed_at: now,
             last_received: 0,
             received_at: now,
@@ -142,14 +142,14 @@ impl Liveness {
             self.periods.1 = beat.period;
             self.is_watched = beat.prompt;
         }
-        if beat.echo <= self.echoed || beat.echo > self.sent {
+        if beat.echo <= self.last_echoed || beat.echo > self.sent {
             return false;
         }
         if self.sent - beat.echo < SEND_HISTORY {
             let sample = now.since(self.sent_at[(beat.echo % SEND_HISTORY) as usize]).saturating_sub(beat.held);
             self.rtt = Some(self.rtt.map_or(sample, |rtt| (rtt * 7 + sample) / 8));
         }
-        self.echoed = beat.echo;
+        self.last_echoed = beat.echo;
         self.echoed_at = now;
         self.speedup_pending = false;
         true

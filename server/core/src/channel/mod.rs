@@ -240,7 +240,7 @@ impl Channels {
             return self.on_early_frame(id, "a heartbeat before the handshake", out);
         };
         peer.applied = beat.applied;
-        let was_prompted = peer.liveness.is_watched();
+        let was_watched = peer.liveness.is_watched();
         let is_new_echo = peer.liveness.on_beat(now, beat);
         let name = peer.hello.identity.name.clone();
         let is_first_echo = is_new_echo && peer.up_since.is_none();
@@ -262,7 +262,7 @@ impl Channels {
         if is_newest {
             self.on_leases(id, beat, out);
         }
-        if is_first_echo || beat.echo == 0 || (beat.prompt && !was_prompted) {
+        if is_first_echo || beat.echo == 0 || (beat.prompt && !was_watched) {
             self.send_beat(now, id, out);
         }
     }
@@ -272,9 +272,9 @@ impl Channels {
         let Some(identity) = self.table.get(id).and_then(Channel::peer).map(|peer| &peer.hello.identity) else {
             return;
         };
-        let last = self.table.last_boot(&identity.name);
-        let restarted = last.is_some_and(|(_, boot)| boot != identity.boot);
-        if last.is_some_and(|(folder, _)| folder != identity.id) {
+        let last_boot = self.table.last_boot(&identity.name);
+        let restarted = last_boot.is_some_and(|(_, boot)| boot != identity.boot);
+        if last_boot.is_some_and(|(folder, _)| folder != identity.id) {
             self.damper.forget(&identity.name);
         }
         let Some(channel) = self.table.get_mut(id) else { return };

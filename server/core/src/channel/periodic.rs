@@ -57,8 +57,8 @@ impl Channels {
 
     /// Returns the peers whose hold exceeds the longest hold after a first failure.
     pub fn peers_with_long_hold(&self) -> Vec<NodeName> {
-        let held = self.table.peers().filter(|peer| !peer.trusted && peer.hold > self.damper.first_hold_limit());
-        held.map(|peer| peer.hello.identity.name.clone()).collect()
+        let damped = self.table.peers().filter(|peer| !peer.trusted && peer.hold > self.damper.first_hold_limit());
+        damped.map(|peer| peer.hello.identity.name.clone()).collect()
     }
 
     /// Limits the hold of a peer to the longest hold after a first failure.

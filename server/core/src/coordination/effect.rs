@@ -21,7 +21,7 @@ pub enum Effect {
     /// Reply to a caller: its request was answered, or it lost what the request acquired.
     Reply {
         /// The id under which the caller submitted the request.
-        ticket: u64,
+        caller_id: u64,
         /// The reply.
         reply: Reply,
         /// Whether this is the last reply.

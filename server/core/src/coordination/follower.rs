@@ -11,24 +11,24 @@ use super::{
 };
 use crate::{
     types::{Epoch, Identity, Instant, Revision},
-    wire::{Answer, Batch, CoordinationMessage, Denial, Memory, Piece},
+    wire::{Answer, Batch, CoordinationMessage, Denial, LogState, SnapshotChunk},
 };
 
 /// A snapshot of the state that is being received.
 #[derive(Clone, Hash, Debug)]
 pub struct IncomingSnapshot {
-    next_piece: u32,
+    next_chunk: u32,
     records: Vec<Record>,
 }
 
 impl Coordination {
     /// Sends a new primary the state of this node's log, and promises to accept no entry of an earlier epoch.
-    pub(super) fn on_recall(&mut self, from: &Identity, epoch: Epoch, out: Out<'_>) {
-        if self.is_leader(from, epoch) {
+    pub(super) fn on_get_log_state(&mut self, from: &Identity, epoch: Epoch, out: Out<'_>) {
+        if self.is_current_primary(from, epoch) {
             self.promised = epoch;
             self.incoming = None;
-            let memory = self.memory();
-            out.push(send_to(&from.name, CoordinationMessage::Recalled { epoch, memory }));
+            let log_state = self.own_log_state();
+            out.push(send_to(&from.name, CoordinationMessage::LogState { epoch, state: log_state }));
         }
     }
 
@@ -36,56 +36,56 @@ impl Coordination {
         if self.leader.is_some() {
             return self.on_fetched(now, from, batch, out);
         }
-        if !self.is_leader(from, batch.epoch) {
+        if !self.is_current_primary(from, batch.epoch) {
             return;
         }
         self.promised = batch.epoch;
         let epoch = batch.epoch;
         let Some(replica) = self.replica.as_mut().filter(|replica| replica.log.end().0 >= batch.after) else {
             // Earlier entries are missing, so the primary starts again from the end of this log.
-            let memory = self.memory();
-            return out.push(send_to(&from.name, CoordinationMessage::Recalled { epoch, memory }));
+            let log_state = self.own_log_state();
+            return out.push(send_to(&from.name, CoordinationMessage::LogState { epoch, state: log_state }));
         };
         if !batch.entries.iter().all(|entry| replica.append(entry)) {
             // The log has diverged, so the whole state is needed.
-            let memory = Memory { started: self.promised_at_start, head: None };
-            return out.push(send_to(&from.name, CoordinationMessage::Recalled { epoch, memory }));
+            let log_state = LogState { promised_at_start: self.promised_at_start, head: None };
+            return out.push(send_to(&from.name, CoordinationMessage::LogState { epoch, state: log_state }));
         }
         let (end, log_epoch) = replica.log.end();
         if log_epoch == batch.epoch {
-            let committed = if batch.pair { end } else { batch.committed.min(end) };
+            let committed = if batch.commits_on_receipt { end } else { batch.committed.min(end) };
             replica.committed = replica.committed.max(committed);
         }
         if !batch.entries.is_empty() {
-            out.push(send_to(&from.name, CoordinationMessage::Held { epoch: batch.epoch, revision: end }));
+            out.push(send_to(&from.name, CoordinationMessage::Ack { epoch: batch.epoch, revision: end }));
         }
         self.apply_committed(now, out);
     }
 
-    pub(super) fn on_piece(&mut self, now: Instant, from: &Identity, piece: &Piece, out: Out<'_>) {
-        let fetching = self.leader.as_ref().is_some_and(|leader| leader.is_fetching_from(from));
-        let is_from_primary = self.leader.is_none() && self.is_leader(from, piece.epoch);
-        if !(fetching && piece.epoch == self.promised || is_from_primary) {
+    pub(super) fn on_snapshot_chunk(&mut self, now: Instant, from: &Identity, chunk: &SnapshotChunk, out: Out<'_>) {
+        let is_from_fetch_source = self.leader.as_ref().is_some_and(|leader| leader.is_fetching_from(from));
+        let is_from_primary = self.leader.is_none() && self.is_current_primary(from, chunk.epoch);
+        if !(is_from_fetch_source && chunk.epoch == self.promised || is_from_primary) {
             return;
         }
-        self.promised = piece.epoch;
-        if piece.number == 0 {
-            self.incoming = Some(IncomingSnapshot { next_piece: 0, records: Vec::new() });
+        self.promised = chunk.epoch;
+        if chunk.number == 0 {
+            self.incoming = Some(IncomingSnapshot { next_chunk: 0, records: Vec::new() });
         }
-        let Some(incoming) = self.incoming.as_mut().filter(|incoming| incoming.next_piece == piece.number) else {
+        let Some(incoming) = self.incoming.as_mut().filter(|incoming| incoming.next_chunk == chunk.number) else {
             return;
         };
-        incoming.next_piece += 1;
-        incoming.records.extend(piece.records.iter().cloned());
-        if piece.last {
+        incoming.next_chunk += 1;
+        incoming.records.extend(chunk.records.iter().cloned());
+        if chunk.last {
             let records = self.incoming.take().map(|incoming| incoming.records).unwrap_or_default();
-            self.replace_replica(Replica::restore(now, records, piece.committed), out);
+            self.replace_replica(Replica::restore(now, records, chunk.committed), out);
         }
         // Chunks before the last one are acknowledged with revision 0.
         let revision =
-            self.replica.as_ref().map(|replica| replica.log.end().0).filter(|_| piece.last).unwrap_or_default();
-        out.push(send_to(&from.name, CoordinationMessage::Held { epoch: piece.epoch, revision }));
-        if piece.last {
+            self.replica.as_ref().map(|replica| replica.log.end().0).filter(|_| chunk.last).unwrap_or_default();
+        out.push(send_to(&from.name, CoordinationMessage::Ack { epoch: chunk.epoch, revision }));
+        if chunk.last {
             self.apply_committed(now, out);
             self.on_fetched_state(now, out);
         }
@@ -111,19 +111,20 @@ impl Coordination {
         after: Option<Revision>,
         out: Out<'_>,
     ) {
-        if !self.is_leader(from, epoch) {
+        if !self.is_current_primary(from, epoch) {
             return;
         }
         let Some(replica) = &self.replica else { return };
         let mut position = after.filter(|after| *after >= replica.log.start()).unwrap_or_else(|| {
-            let pieces = super::leader::pieces(epoch, replica, replica.records(now));
-            out.extend(pieces.map(|piece| send_to(&from.name, CoordinationMessage::Snapshot(piece))));
+            let chunks = super::leader::snapshot_chunks(epoch, replica, replica.records(now));
+            out.extend(chunks.map(|chunk| send_to(&from.name, CoordinationMessage::Snapshot(chunk))));
             replica.state.revision()
         });
         while let Some(entries) = replica.log.batch(position, replica.log.end().0).filter(|entries| !entries.is_empty())
         {
             let next = entries.last().map_or(position, |last| last.revision);
-            let batch = Batch { epoch, after: position, entries, committed: replica.committed, pair: false };
+            let batch =
+                Batch { epoch, after: position, entries, committed: replica.committed, commits_on_receipt: false };
             out.push(send_to(&from.name, CoordinationMessage::Entries(batch)));
             position = next;
         }
@@ -137,7 +138,7 @@ impl Coordination {
         denials: Vec<(u64, Revision, Denial)>,
         out: Out<'_>,
     ) {
-        if !self.is_leader(from, epoch) {
+        if !self.is_current_primary(from, epoch) {
             return;
         }
         for (number, revision, denial) in denials {

@@ -17,14 +17,17 @@ use super::{
     Coordination,
     effect::{Effect, Out, send_to},
     longest_ttl::TtlTracker,
-    recall::{ReplicaChoice, decide},
     replica::Replica,
+    replica_choice::{ReplicaChoice, decide},
     state::{Clock, Record, State},
 };
 use crate::{
     quorum::tally::{Configs, has_majority, majority_value},
     types::{Duration, Epoch, Grant, Identity, Instant, NodeId, NodeName, Revision},
-    wire::{Answer, Batch, Begin, CoordinationMessage, Denial, EntryKind, Head, Memory, Participant, Piece, Request},
+    wire::{
+        Answer, Batch, Begin, CoordinationMessage, Denial, EntryKind, Head, LogState, Participant, Request,
+        SnapshotChunk,
+    },
 };
 
 /// Maximum number of batches, or snapshot chunks, in flight to one member. Further entries wait and are sent
@@ -36,7 +39,7 @@ const ROUND_INTERVAL_PER_NODE: Duration = Duration::from_micros(200);
 /// Longest pause between two rounds of updates to the non-voters.
 const MAX_ROUND_INTERVAL: Duration = Duration::from_millis(50);
 /// Approximate maximum size of a snapshot chunk, in bytes.
-const MAX_PIECE_BYTES: usize = 256 * 1024;
+const MAX_CHUNK_BYTES: usize = 256 * 1024;
 
 /// The state of this node as the primary.
 #[derive(Clone, Hash, Debug)]
@@ -45,7 +48,7 @@ pub struct Leader {
     config: LeaderConfig,
     since: Instant,
     /// The log states that members have reported.
-    memories: BTreeMap<Identity, Memory>,
+    log_states: BTreeMap<Identity, LogState>,
     stage: Stage,
     pub ttl_tracker: TtlTracker,
 }
@@ -53,7 +56,7 @@ pub struct Leader {
 #[derive(Clone, Hash, Debug)]
 enum Stage {
     /// The members are asked for the state of their logs.
-    Recalling,
+    Collecting,
     /// The longest replica is being fetched from this member, up to this revision.
     Fetching(Identity, Revision),
     /// Requests are executed.
@@ -90,7 +93,7 @@ struct Follower {
     has_reported: bool,
     /// The last revision sent to the member, and the last revision that it has acknowledged.
     sent: Revision,
-    held: Revision,
+    acked: Revision,
     /// The last revision that the member knows to be committed, from a message or by itself.
     known_committed: Revision,
     /// The last entry that a client of this member requested.
@@ -98,31 +101,37 @@ struct Follower {
     /// Batches and snapshot chunks that the member has not acknowledged.
     in_flight: u32,
     /// Snapshot chunks that are still to be sent.
-    pieces: VecDeque<Piece>,
+    chunks: VecDeque<SnapshotChunk>,
 }
 
 impl Follower {
     fn new(identity: Identity) -> Self {
-        let (sent, held, known_committed, last_requested) = <_>::default();
+        let (sent, acked, known_committed, last_requested) = <_>::default();
         Self {
             identity,
             has_reported: false,
             sent,
-            held,
+            acked,
             known_committed,
             last_requested,
             in_flight: 0,
-            pieces: VecDeque::new(),
+            chunks: VecDeque::new(),
         }
     }
 
     /// Sends the log up to the limit in `params`, and the committed revision.
     fn send_log(&mut self, replica: &Replica, params: SendParams<'_>, out: Out<'_>) {
-        let SendParams { name, epoch, pair, last, window } = params;
+        let SendParams { name, epoch, commits_on_receipt, last, window } = params;
         let batch = |after, entries| {
             send_to(
                 name,
-                CoordinationMessage::Entries(Batch { epoch, after, entries, committed: replica.committed, pair }),
+                CoordinationMessage::Entries(Batch {
+                    epoch,
+                    after,
+                    entries,
+                    committed: replica.committed,
+                    commits_on_receipt,
+                }),
             )
         };
         while self.in_flight < window
@@ -131,7 +140,7 @@ impl Follower {
             let after = self.sent;
             self.sent = entries.last().map_or(after, |last| last.revision);
             self.in_flight += 1;
-            self.known_committed = if pair { self.sent } else { replica.committed };
+            self.known_committed = if commits_on_receipt { self.sent } else { replica.committed };
             out.push(batch(after, entries));
         }
         // Send the committed revision at once, unless committed entries are still to be sent.
@@ -147,7 +156,7 @@ struct SendParams<'a> {
     name: &'a NodeName,
     epoch: Epoch,
     /// Whether the primary and the member are a majority by themselves, so that the member commits what it receives.
-    pair: bool,
+    commits_on_receipt: bool,
     /// The last revision to send.
     last: Revision,
     /// Maximum number of batches in flight.
@@ -155,19 +164,19 @@ struct SendParams<'a> {
 }
 
 /// Splits the records of a replica into the chunks of a snapshot.
-pub fn pieces(epoch: Epoch, replica: &Replica, records: Vec<Record>) -> impl Iterator<Item = Piece> {
-    let (mut pieces, mut records) = (Vec::new(), records.into_iter().peekable());
+pub fn snapshot_chunks(epoch: Epoch, replica: &Replica, records: Vec<Record>) -> impl Iterator<Item = SnapshotChunk> {
+    let (mut chunks, mut records) = (Vec::new(), records.into_iter().peekable());
     while records.peek().is_some() {
-        let (mut size, mut piece) = (0, Vec::new());
-        while let Some(record) = records.next_if(|next| piece.is_empty() || size + next.bytes() <= MAX_PIECE_BYTES) {
+        let (mut size, mut chunk) = (0, Vec::new());
+        while let Some(record) = records.next_if(|next| chunk.is_empty() || size + next.bytes() <= MAX_CHUNK_BYTES) {
             size += record.bytes();
-            piece.push(record);
+            chunk.push(record);
         }
-        let number = pieces.len() as u32;
+        let number = chunks.len() as u32;
         let last = records.peek().is_none();
-        pieces.push(Piece { epoch, number, last, records: piece.into(), committed: replica.committed });
+        chunks.push(SnapshotChunk { epoch, number, last, records: chunk.into(), committed: replica.committed });
     }
-    pieces.into_iter()
+    chunks.into_iter()
 }
 
 impl Leader {
@@ -187,88 +196,95 @@ impl Leader {
     }
 
     /// Whether majorities of these voters have acknowledged the log up to `committed`.
-    pub fn is_held_by(&self, configs: &Configs, committed: Revision) -> bool {
+    pub fn is_acked_by(&self, configs: &Configs, committed: Revision) -> bool {
         let Stage::Serving(serving) = &self.stage else { return false };
-        let held: BTreeSet<NodeId> = serving
+        let acked: BTreeSet<NodeId> = serving
             .followers
             .values()
-            .filter(|follower| follower.held >= committed)
+            .filter(|follower| follower.acked >= committed)
             .map(|follower| follower.identity.id)
             .collect();
-        committed >= serving.begin && has_majority(configs, |id| *id == self.grant.primary.id || held.contains(id))
+        committed >= serving.begin && has_majority(configs, |id| *id == self.grant.primary.id || acked.contains(id))
     }
 
     /// Returns the last revision that majorities of the voters have, given that this node's log ends at `end`.
     fn majority_revision(&self, serving: &Serving, end: Revision) -> Revision {
-        let held = |id: &NodeId| {
+        let acked_by = |id: &NodeId| {
             if *id == self.grant.primary.id {
                 return end;
             }
             let follower = serving.followers.values().find(|follower| follower.identity.id == *id);
-            follower.map(|follower| follower.held).unwrap_or_default()
+            follower.map(|follower| follower.acked).unwrap_or_default()
         };
-        majority_value(&self.config.configs, held)
+        majority_value(&self.config.configs, acked_by)
     }
 }
 
 impl Coordination {
     pub(super) fn start_leading(&mut self, now: Instant, grant: Grant, config: LeaderConfig, out: Out<'_>) {
-        let memories = BTreeMap::from([(self.me.clone(), self.memory())]);
-        let (stage, ttl_tracker) = (Stage::Recalling, TtlTracker::new(now));
-        self.leader = Some(Leader { grant, config, since: now, memories, stage, ttl_tracker });
-        self.recall_all(out);
+        let log_states = BTreeMap::from([(self.me.clone(), self.own_log_state())]);
+        let (stage, ttl_tracker) = (Stage::Collecting, TtlTracker::new(now));
+        self.leader = Some(Leader { grant, config, since: now, log_states, stage, ttl_tracker });
+        self.request_log_states(out);
         self.choose_replica(now, false, out);
     }
 
     /// Requests the log state from the members that have not reported it.
-    fn recall_all(&self, out: Out<'_>) {
+    fn request_log_states(&self, out: Out<'_>) {
         let Some(leader) = &self.leader else { return };
         let epoch = leader.grant.epoch;
         let has_answered = |identity: &Identity| match &leader.stage {
             Stage::Serving(serving) => {
                 serving.followers.get(&identity.name).is_none_or(|follower| follower.has_reported)
             }
-            _ => leader.memories.contains_key(identity),
+            _ => leader.log_states.contains_key(identity),
         };
         let unanswered =
             leader.config.members.iter().map(|member| &member.identity).filter(|identity| !has_answered(identity));
-        out.extend(unanswered.map(|identity| send_to(&identity.name, CoordinationMessage::Recall { epoch })));
+        out.extend(unanswered.map(|identity| send_to(&identity.name, CoordinationMessage::GetLogState { epoch })));
     }
 
     /// Requests a member's log state again when its link comes up, since earlier messages may be lost.
-    pub(super) fn recall_member(&mut self, peer: &Identity, out: Out<'_>) {
+    pub(super) fn request_log_state(&mut self, peer: &Identity, out: Out<'_>) {
         let Some(leader) = self.leader.as_mut() else { return };
         if !leader.config.members.iter().any(|member| member.identity == *peer) {
             return;
         }
         if let Stage::Serving(serving) = &mut leader.stage {
-            let held = serving.followers.get(&peer.name).map(|known| known.held).unwrap_or_default();
-            serving.followers.insert(peer.name.clone(), Follower { held, ..Follower::new(peer.clone()) });
+            let acked = serving.followers.get(&peer.name).map(|known| known.acked).unwrap_or_default();
+            serving.followers.insert(peer.name.clone(), Follower { acked, ..Follower::new(peer.clone()) });
         }
-        out.push(send_to(&peer.name, CoordinationMessage::Recall { epoch: leader.grant.epoch }));
+        out.push(send_to(&peer.name, CoordinationMessage::GetLogState { epoch: leader.grant.epoch }));
     }
 
-    pub(super) fn on_recalled(&mut self, now: Instant, from: &Identity, epoch: Epoch, memory: Memory, out: Out<'_>) {
+    pub(super) fn on_log_state(
+        &mut self,
+        now: Instant,
+        from: &Identity,
+        epoch: Epoch,
+        log_state: LogState,
+        out: Out<'_>,
+    ) {
         let Some(leader) = self.leader.as_mut().filter(|leader| leader.grant.epoch == epoch) else { return };
         if !leader.config.members.iter().any(|member| member.identity == *from) {
             return;
         }
         if let Stage::Serving(_) = leader.stage {
-            self.reset_follower(now, from, memory.head.as_ref());
+            self.reset_follower(now, from, log_state.head.as_ref());
             return self.advance_commit(now, out);
         }
-        leader.memories.insert(from.clone(), memory);
+        leader.log_states.insert(from.clone(), log_state);
         if leader.is_fetching_from(from) {
             // The request for entries may be lost with the link, so choose and fetch again.
-            leader.stage = Stage::Recalling;
+            leader.stage = Stage::Collecting;
         }
         self.choose_replica(now, false, out);
     }
 
     /// Adopts or fetches the longest replica once enough members have reported. Starts with an empty state if no
     /// replica is certainly complete, or if the grace period ends while the view is not about to change.
-    fn choose_replica(&mut self, now: Instant, settled: bool, out: Out<'_>) {
-        let Some(leader) = self.leader.as_mut().filter(|leader| matches!(leader.stage, Stage::Recalling)) else {
+    fn choose_replica(&mut self, now: Instant, is_view_current: bool, out: Out<'_>) {
+        let Some(leader) = self.leader.as_mut().filter(|leader| matches!(leader.stage, Stage::Collecting)) else {
             return;
         };
         let epoch = leader.grant.epoch;
@@ -277,18 +293,20 @@ impl Coordination {
             &leader.config.replaced,
             &self.me,
             &leader.config.members,
-            &leader.memories,
+            &leader.log_states,
         ) {
             ReplicaChoice::Take(best) if best == self.me => self.start_serving(now, out),
             ReplicaChoice::Take(best) => {
-                let Some(head) = leader.memories.get(&best).and_then(|memory| memory.head.clone()) else { return };
+                let Some(head) = leader.log_states.get(&best).and_then(|log_state| log_state.head.clone()) else {
+                    return;
+                };
                 leader.stage = Stage::Fetching(best.clone(), head.end);
                 let own = self.replica.as_ref().filter(|replica| replica.state.origin() == head.origin);
                 let is_compatible = |replica: &&Replica| replica.is_committed() || replica.log_epoch() == head.epoch;
                 let after = own.filter(is_compatible).map(|replica| replica.state.revision());
                 out.push(send_to(&best.name, CoordinationMessage::Fetch { epoch, after }));
             }
-            ReplicaChoice::Wait if !settled || now.since(leader.since) < self.grace => {}
+            ReplicaChoice::Wait if !is_view_current || now.since(leader.since) < self.grace => {}
             ReplicaChoice::Wait | ReplicaChoice::Lost => {
                 // All holders learn that their sessions are lost, since nobody knows the old state. Unreachable holders
                 // may rely on their names for a while, so the new state grants no names until then.
@@ -320,10 +338,13 @@ impl Coordination {
 
     /// Starts to serve when the longest replica has arrived completely.
     pub(super) fn on_fetched_state(&mut self, now: Instant, out: Out<'_>) {
-        let Some(Leader { stage: Stage::Fetching(source, end), memories, .. }) = &self.leader else { return };
-        let adopted =
-            memories.get(source).and_then(|memory| memory.head.as_ref()).map(|head| head.epoch).unwrap_or_default();
-        if self.replica.as_ref().is_some_and(|replica| replica.log.end() == (*end, adopted)) {
+        let Some(Leader { stage: Stage::Fetching(source, end), log_states, .. }) = &self.leader else { return };
+        let adopted_epoch = log_states
+            .get(source)
+            .and_then(|log_state| log_state.head.as_ref())
+            .map(|head| head.epoch)
+            .unwrap_or_default();
+        if self.replica.as_ref().is_some_and(|replica| replica.log.end() == (*end, adopted_epoch)) {
             self.start_serving(now, out);
         }
     }
@@ -336,8 +357,8 @@ impl Coordination {
         results.into_iter().for_each(|(entry, applied)| self.queue_result(&entry, applied));
         let (Some(leader), Some(replica)) = (&mut self.leader, &mut self.replica) else { return };
         let members = leader.config.members.clone();
-        let (view, over) = (leader.grant.view.clone(), now.since(leader.config.exclusive_since));
-        let kind = EntryKind::Begin(Begin { view, members: members.clone(), over });
+        let (view, exclusive_for) = (leader.grant.view.clone(), now.since(leader.config.exclusive_since));
+        let kind = EntryKind::Begin(Begin { view, members: members.clone(), over: exclusive_for });
         let (entry, applied) = replica.propose(now, leader.grant.epoch, kind, &self.limits);
         let others = members.iter().map(|member| &member.identity).filter(|identity| **identity != self.me);
         let followers = others.map(|identity| (identity.name.clone(), Follower::new(identity.clone()))).collect();
@@ -348,11 +369,11 @@ impl Coordination {
             logged: BTreeMap::new(),
             round: Round::default(),
         });
-        let memories = core::mem::take(&mut leader.memories);
+        let log_states = core::mem::take(&mut leader.log_states);
         self.queue_result(&entry, applied);
         self.log_rules(now);
-        for (identity, memory) in &memories {
-            self.reset_follower(now, identity, memory.head.as_ref());
+        for (identity, log_state) in &log_states {
+            self.reset_follower(now, identity, log_state.head.as_ref());
         }
         self.advance_commit(now, out);
         self.forward_requests(now, out);
@@ -366,30 +387,30 @@ impl Coordination {
         let Some(follower) = serving.followers.get_mut(&from.name).filter(|follower| follower.identity == *from) else {
             return;
         };
-        let Follower { held, .. } = *follower;
-        *follower = Follower { has_reported: true, held, ..Follower::new(from.clone()) };
+        let Follower { acked, .. } = *follower;
+        *follower = Follower { has_reported: true, acked, ..Follower::new(from.clone()) };
         let is_compatible = |head: &&Head| {
-            let (end, adopted) = serving.adopted;
-            let followed = head.epoch == epoch || head.epoch == adopted && head.applied <= end;
-            head.origin == replica.state.origin() && (head.applied <= head.committed || followed)
+            let (end, adopted_epoch) = serving.adopted;
+            let is_log_prefix = head.epoch == epoch || head.epoch == adopted_epoch && head.applied <= end;
+            head.origin == replica.state.origin() && (head.applied <= head.committed || is_log_prefix)
         };
         let start = head.filter(is_compatible).map(|head| if head.epoch == epoch { head.end } else { head.applied });
         match start.filter(|start| *start >= replica.log.start() && *start <= replica.log.end().0) {
             Some(start) => {
                 follower.sent = start;
                 if head.is_some_and(|head| head.epoch == epoch) {
-                    follower.held = start.max(held);
+                    follower.acked = start.max(acked);
                 }
             }
             None => {
-                follower.pieces = pieces(epoch, replica, replica.records(now)).collect();
+                follower.chunks = snapshot_chunks(epoch, replica, replica.records(now)).collect();
                 follower.sent = replica.state.revision();
             }
         }
     }
 
     /// Handles a member's acknowledgement of entries, or of a snapshot chunk.
-    pub(super) fn on_held(&mut self, now: Instant, from: &Identity, epoch: Epoch, revision: Revision, out: Out<'_>) {
+    pub(super) fn on_ack(&mut self, now: Instant, from: &Identity, epoch: Epoch, revision: Revision, out: Out<'_>) {
         let Some(leader) = self.leader.as_mut().filter(|leader| leader.grant.epoch == epoch) else { return };
         let Stage::Serving(serving) = &mut leader.stage else { return };
         let Some(follower) = serving
@@ -400,7 +421,7 @@ impl Coordination {
             return;
         };
         follower.in_flight = follower.in_flight.saturating_sub(1);
-        follower.held = follower.held.max(revision.min(follower.sent));
+        follower.acked = follower.acked.max(revision.min(follower.sent));
         self.advance_commit(now, out);
     }
 
@@ -408,10 +429,10 @@ impl Coordination {
     pub(super) fn advance_commit(&mut self, now: Instant, out: Out<'_>) {
         let (Some(leader), Some(replica)) = (&self.leader, &mut self.replica) else { return };
         let Stage::Serving(serving) = &leader.stage else { return };
-        let held = leader.majority_revision(serving, replica.log.end().0);
-        let has_advanced = held >= serving.begin && held > replica.committed;
+        let majority_end = leader.majority_revision(serving, replica.log.end().0);
+        let has_advanced = majority_end >= serving.begin && majority_end > replica.committed;
         if has_advanced {
-            replica.committed = held;
+            replica.committed = majority_end;
         }
         self.replicate(now, out);
         if has_advanced {
@@ -437,19 +458,19 @@ impl Coordination {
         let (mut round_sent, mut is_behind, mut non_voters) = (false, false, 0);
         for (name, follower) in serving.followers.iter_mut().filter(|(_, follower)| follower.has_reported) {
             while follower.in_flight < MAX_IN_FLIGHT
-                && let Some(piece) = follower.pieces.pop_front()
+                && let Some(chunk) = follower.chunks.pop_front()
             {
                 follower.in_flight += 1;
-                out.push(send_to(name, CoordinationMessage::Snapshot(piece)));
+                out.push(send_to(name, CoordinationMessage::Snapshot(chunk)));
             }
-            if !follower.pieces.is_empty() {
+            if !follower.chunks.is_empty() {
                 continue;
             }
-            let pair = has_majority(configs, |id| *id == me || *id == follower.identity.id);
+            let commits_on_receipt = has_majority(configs, |id| *id == me || *id == follower.identity.id);
             if configs.iter().any(|set| set.contains(&follower.identity.id)) {
                 follower.send_log(
                     replica,
-                    SendParams { name, epoch, pair, last: replica.log.end().0, window: MAX_IN_FLIGHT },
+                    SendParams { name, epoch, commits_on_receipt, last: replica.log.end().0, window: MAX_IN_FLIGHT },
                     out,
                 );
                 continue;
@@ -459,7 +480,11 @@ impl Coordination {
             non_voters += 1;
             if is_round_due || follower.last_requested > follower.sent {
                 round_sent |= is_round_due && follower.sent < replica.committed;
-                follower.send_log(replica, SendParams { name, epoch, pair, last: replica.committed, window: 1 }, out);
+                follower.send_log(
+                    replica,
+                    SendParams { name, epoch, commits_on_receipt, last: replica.committed, window: 1 },
+                    out,
+                );
             }
             is_behind |= follower.sent < replica.committed;
         }
@@ -518,7 +543,7 @@ impl Coordination {
             }
         } else if let Some((_, revision, _)) = denials.last() {
             self.note_requested(from, *revision);
-            out.push(send_to(from, CoordinationMessage::Answers { epoch, denials }));
+            out.push(send_to(from, CoordinationMessage::Denials { epoch, denials }));
         }
     }
 
@@ -555,13 +580,13 @@ impl Coordination {
     }
 
     /// Periodic work: appends entries for expired timers, and repeats requests for log states.
-    pub(super) fn tick(&mut self, now: Instant, settled: bool, out: Out<'_>) {
+    pub(super) fn tick(&mut self, now: Instant, is_view_current: bool, out: Out<'_>) {
         let Some(leader) = &self.leader else { return };
         let epoch = leader.grant.epoch;
         let is_serving = matches!(leader.stage, Stage::Serving(_));
-        self.recall_all(out);
+        self.request_log_states(out);
         if !is_serving {
-            return self.choose_replica(now, settled, out);
+            return self.choose_replica(now, is_view_current, out);
         }
         let Some(replica) = &mut self.replica else { return };
         for key in replica.timers.due(now) {

@@ -113,9 +113,9 @@ fn bytes(entry: &Entry) -> usize {
         },
         EntryKind::Expire(_)
         | EntryKind::Rules(_)
-        | EntryKind::DelayOver { .. }
-        | EntryKind::Overdue { .. }
-        | EntryKind::HoldOffOver => 0,
+        | EntryKind::ReservationExpired { .. }
+        | EntryKind::BarrierTimedOut { .. }
+        | EntryKind::LostSessionsExpired => 0,
     };
     256 + payload
 }

@@ -10,7 +10,7 @@
 //! An entry is committed when a majority of the voters has it in memory. Only then is the request answered, and the
 //! other members apply the entry and notify their watchers (S2). No disk is involved.
 //!
-//! The primary of a new grant first collects the log states of the members, and takes the longest replica (`recall`).
+//! The primary of a new grant first collects the log states of the members, and takes the longest replica (`replica_choice`).
 //! From then on the members accept no entry of an earlier grant, so two primaries never write to one log.
 //! A member without a replica, or with a diverged one, receives the whole state.
 //!
@@ -24,8 +24,8 @@ mod holdings;
 mod leader;
 mod log;
 mod longest_ttl;
-mod recall;
 mod replica;
+mod replica_choice;
 mod requests;
 mod rules;
 mod saved;
@@ -45,7 +45,7 @@ use crate::{
     quorum::tally::Configs,
     settings::{Limits, Settings},
     types::{ClusterUid, Duration, Epoch, Grant, Identity, Incarnation, Instant, Path, Revision, SessionId, Token},
-    wire::{Answer, CoordinationMessage, Denial, Done, Entry, EntryKind, LimitKind, Memory, Request},
+    wire::{Answer, CoordinationMessage, Denial, Done, Entry, EntryKind, LimitKind, LogState, Request},
 };
 use effect::Out;
 use follower::IncomingSnapshot;
@@ -99,12 +99,12 @@ struct UnpublishedResult {
 impl Coordination {
     /// The layer of a node that has just started.
     #[must_use]
-    pub fn new(settings: &Settings, cluster: Option<ClusterUid>, started: Incarnation) -> Self {
+    pub fn new(settings: &Settings, cluster: Option<ClusterUid>, promised_at_start: Incarnation) -> Self {
         Self {
             me: settings.identity.clone(),
             limits: settings.limits.clone(),
             grace: settings.voter_grace,
-            promised_at_start: started,
+            promised_at_start,
             longest_ttl: Duration::ZERO,
             rules: Arc::default(),
             cluster,
@@ -165,7 +165,7 @@ impl Coordination {
 
     /// Handles a link that came up. Earlier messages may be lost.
     pub fn on_link_up(&mut self, now: Instant, peer: &Identity, out: Out<'_>) {
-        self.recall_member(peer, out);
+        self.request_log_state(peer, out);
         if self.grant.as_ref().is_some_and(|grant| grant.primary == *peer) {
             self.requests.resend();
             self.forward_requests(now, out);
@@ -183,10 +183,10 @@ impl Coordination {
         }
     }
 
-    /// Does the periodic work, once per heartbeat. `settled` says whether the grant's view is the current view, and has
+    /// Does the periodic work, once per heartbeat. `is_view_current` says whether the grant's view is the current view, and has
     /// quorum.
-    pub fn on_timer(&mut self, now: Instant, settled: bool, out: Out<'_>) {
-        self.tick(now, settled, out);
+    pub fn on_timer(&mut self, now: Instant, is_view_current: bool, out: Out<'_>) {
+        self.tick(now, is_view_current, out);
         self.forward_requests(now, out);
     }
 
@@ -198,34 +198,36 @@ impl Coordination {
     }
 
     /// Handles the request of a caller.
-    pub fn submit(&mut self, now: Instant, ticket: u64, request: Request, until: WaitUntil, out: Out<'_>) {
+    pub fn submit(&mut self, now: Instant, caller_id: u64, request: Request, until: WaitUntil, out: Out<'_>) {
         if self.requests.len() >= self.limits.requests {
             let outcome = Err(Denial::Limit { what: LimitKind::Requests, limit: self.limits.requests as u64 });
             let answer = Answer { epoch: self.promised, revision: self.committed(), outcome };
-            return out.push(requests::last_reply(ticket, Reply::Answer(answer)));
+            return out.push(requests::last_reply(caller_id, Reply::Answer(answer)));
         }
-        self.requests.push(ticket, request, until);
+        self.requests.push(caller_id, request, until);
         self.forward_requests(now, out);
     }
 
     /// Forgets a request whose caller has stopped waiting. The request may still take effect.
-    pub fn forget_request(&mut self, ticket: u64) {
-        self.requests.forget(ticket);
+    pub fn forget_request(&mut self, caller_id: u64) {
+        self.requests.forget(caller_id);
     }
 
     /// Handles a message from a peer's coordination layer.
     pub fn on_message(&mut self, now: Instant, from: &Identity, message: CoordinationMessage, out: Out<'_>) {
         match message {
-            CoordinationMessage::Recall { epoch } => self.on_recall(from, epoch, out),
-            CoordinationMessage::Recalled { epoch, memory } => self.on_recalled(now, from, epoch, memory, out),
+            CoordinationMessage::GetLogState { epoch } => self.on_get_log_state(from, epoch, out),
+            CoordinationMessage::LogState { epoch, state: log_state } => {
+                self.on_log_state(now, from, epoch, log_state, out)
+            }
             CoordinationMessage::Fetch { epoch, after } => self.on_fetch(now, from, epoch, after, out),
             CoordinationMessage::Entries(batch) => self.on_entries(now, from, &batch, out),
-            CoordinationMessage::Held { epoch, revision } => self.on_held(now, from, epoch, revision, out),
-            CoordinationMessage::Snapshot(piece) => self.on_piece(now, from, &piece, out),
-            CoordinationMessage::Ask { epoch, first_pending, requests } => {
+            CoordinationMessage::Ack { epoch, revision } => self.on_ack(now, from, epoch, revision, out),
+            CoordinationMessage::Snapshot(chunk) => self.on_snapshot_chunk(now, from, &chunk, out),
+            CoordinationMessage::Requests { epoch, first_pending, requests } => {
                 self.on_requests(now, from, epoch, first_pending, requests, out)
             }
-            CoordinationMessage::Answers { epoch, denials } => self.on_denials(from, epoch, denials, out),
+            CoordinationMessage::Denials { epoch, denials } => self.on_denials(from, epoch, denials, out),
         }
     }
 
@@ -257,7 +259,7 @@ impl Coordination {
         let Replica { state, timers, .. } = self.replica.as_ref()?;
         let key = match path {
             _ if state.is_held_off() => timers::TimerKey::HoldOff,
-            Some(path) => timers::TimerKey::Delay(path.clone(), state.name(path.as_str())?.delayed?.since),
+            Some(path) => timers::TimerKey::Reservation(path.clone(), state.name(path.as_str())?.reservation?.since),
             None => return None,
         };
         // The expiry of a timer takes a moment to reach the log, so a missing timer counts as zero.
@@ -281,14 +283,14 @@ impl Coordination {
     /// Whether requests are executed, here or at the primary.
     #[must_use]
     pub fn is_served(&self) -> bool {
-        let follows = self.replica.as_ref().map(Replica::log_epoch);
-        self.grant.as_ref().is_some_and(|grant| follows == Some(grant.epoch))
+        let log_epoch = self.replica.as_ref().map(Replica::log_epoch);
+        self.grant.as_ref().is_some_and(|grant| log_epoch == Some(grant.epoch))
     }
 
     /// Whether a majority of each of these voter sets has acknowledged every answered entry.
     #[must_use]
-    pub fn is_held_by(&self, configs: &Configs) -> bool {
-        self.leader.as_ref().is_some_and(|leader| leader.is_held_by(configs, self.committed()))
+    pub fn is_acked_by(&self, configs: &Configs) -> bool {
+        self.leader.as_ref().is_some_and(|leader| leader.is_acked_by(configs, self.committed()))
     }
 
     /// Returns the latest grant whose first entry was published to this node's callers and watchers. They already know
@@ -309,8 +311,8 @@ impl Coordination {
     }
 
     /// Returns the state of this node's log, for a new primary.
-    fn memory(&self) -> Memory {
-        Memory { started: self.promised_at_start, head: self.replica.as_ref().map(Replica::head) }
+    fn own_log_state(&self) -> LogState {
+        LogState { promised_at_start: self.promised_at_start, head: self.replica.as_ref().map(Replica::head) }
     }
 
     /// Notes the result of an applied entry.
@@ -398,11 +400,11 @@ impl Coordination {
         let requests = self.requests.take_unsent(epoch, true);
         if !requests.is_empty() {
             let first_pending = self.requests.first_pending();
-            out.push(effect::send_to(&primary, CoordinationMessage::Ask { epoch, first_pending, requests }));
+            out.push(effect::send_to(&primary, CoordinationMessage::Requests { epoch, first_pending, requests }));
         }
     }
 
-    fn is_leader(&self, from: &Identity, epoch: Epoch) -> bool {
+    fn is_current_primary(&self, from: &Identity, epoch: Epoch) -> bool {
         self.grant.as_ref().is_some_and(|grant| grant.primary == *from && grant.epoch == epoch)
             && epoch >= self.promised
     }

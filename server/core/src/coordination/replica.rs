@@ -158,15 +158,15 @@ impl Replica {
     pub fn expiry_entry(&self, key: TimerKey) -> Option<EntryKind> {
         match key {
             TimerKey::Session(id) => self.state.session(id).map(|_| EntryKind::Expire(id)),
-            TimerKey::Delay(path, since) => {
-                let delayed = self.state.name(path.as_str()).and_then(|name| name.delayed);
-                delayed.filter(|delay| delay.since == since).map(|_| EntryKind::DelayOver { path, since })
+            TimerKey::Reservation(path, since) => {
+                let delayed = self.state.name(path.as_str()).and_then(|name| name.reservation);
+                delayed.filter(|delay| delay.since == since).map(|_| EntryKind::ReservationExpired { path, since })
             }
             TimerKey::Barrier(path, generation) => {
                 let current = self.state.barrier(path.as_str()).filter(|barrier| barrier.generation == generation);
-                current.map(|_| EntryKind::Overdue { path, generation })
+                current.map(|_| EntryKind::BarrierTimedOut { path, generation })
             }
-            TimerKey::HoldOff => self.state.is_held_off().then_some(EntryKind::HoldOffOver),
+            TimerKey::HoldOff => self.state.is_held_off().then_some(EntryKind::LostSessionsExpired),
         }
     }
 
@@ -190,7 +190,11 @@ mod tests {
     fn s2_a_member_applies_only_committed_entries() {
         let mut replica = Replica::new(State::default(), Revision(0));
         for revision in [1, 2].map(Revision) {
-            assert!(replica.append(&Arc::new(Entry { revision, epoch: Epoch(1), kind: EntryKind::HoldOffOver })));
+            assert!(replica.append(&Arc::new(Entry {
+                revision,
+                epoch: Epoch(1),
+                kind: EntryKind::LostSessionsExpired
+            })));
         }
         replica.committed = Revision(1);
         let mut next = || replica.apply_next(Instant::ZERO).map(|(entry, _)| entry.revision);

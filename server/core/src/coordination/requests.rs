@@ -42,7 +42,7 @@ pub struct PendingRequests {
     /// Answered requests that wait for a further event, by the object that they wait on.
     waits: BTreeMap<WaitKey, BTreeMap<u64, Wait>>,
     /// Location of each open request and each wait, by the id of its caller.
-    tickets: BTreeMap<u64, Location>,
+    locations: BTreeMap<u64, Location>,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -53,7 +53,7 @@ enum Location {
 
 #[derive(Clone, Hash, Debug)]
 struct PendingRequest {
-    ticket: u64,
+    caller_id: u64,
     request: Request,
     until: WaitUntil,
     sent_in: Option<Epoch>,
@@ -77,7 +77,7 @@ struct Wait {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum WaitEvent {
     /// The session receives the name for which it is queued.
-    Hold,
+    Acquisition,
     /// The session ends, or loses the name.
     Loss,
     /// All participants have entered the barrier, or left it.
@@ -92,33 +92,33 @@ impl PendingRequests {
 
     /// Returns the number of waiting callers.
     pub fn len(&self) -> usize {
-        self.tickets.len()
+        self.locations.len()
     }
 
     /// Queues the request of a caller.
-    pub fn push(&mut self, ticket: u64, request: Request, until: WaitUntil) {
+    pub fn push(&mut self, caller_id: u64, request: Request, until: WaitUntil) {
         self.last_number += 1;
         self.unsent.insert(self.last_number);
-        self.tickets.insert(ticket, Location::Unanswered(self.last_number));
-        self.unanswered.insert(self.last_number, PendingRequest { ticket, request, until, sent_in: None });
+        self.locations.insert(caller_id, Location::Unanswered(self.last_number));
+        self.unanswered.insert(self.last_number, PendingRequest { caller_id, request, until, sent_in: None });
     }
 
     /// Forgets a request whose caller has stopped waiting. The request may still take effect.
-    pub fn forget(&mut self, ticket: u64) {
-        match self.tickets.remove(&ticket) {
+    pub fn forget(&mut self, caller_id: u64) {
+        match self.locations.remove(&caller_id) {
             Some(Location::Unanswered(number)) => {
                 self.unsent.remove(&number);
                 self.unanswered.remove(&number);
             }
-            Some(Location::Waiting(key)) => self.remove_wait(&key, ticket),
+            Some(Location::Waiting(key)) => self.remove_wait(&key, caller_id),
             None => {}
         }
     }
 
     /// Returns the requests to send to the primary of `epoch` now, with their numbers, and marks them as sent.
-    pub fn take_unsent(&mut self, epoch: Epoch, is_limited: bool) -> Vec<(u64, Request)> {
+    pub fn take_unsent(&mut self, epoch: Epoch, limit_in_flight: bool) -> Vec<(u64, Request)> {
         let in_flight = self.unanswered.len() - self.unsent.len();
-        let capacity = match is_limited {
+        let capacity = match limit_in_flight {
             true if in_flight >= BATCH_THRESHOLD && self.unsent.len() < BATCH_THRESHOLD => 0,
             true => MAX_IN_FLIGHT.saturating_sub(in_flight),
             false => usize::MAX,
@@ -164,14 +164,14 @@ impl PendingRequests {
         let sent: Vec<u64> = self.unanswered.keys().filter(|number| !self.unsent.contains(number)).copied().collect();
         for number in sent {
             if let Some(pending) = self.unanswered.remove(&number) {
-                self.tickets.remove(&pending.ticket);
-                out.push(last_reply(pending.ticket, Reply::Answer(answer.clone())));
+                self.locations.remove(&pending.caller_id);
+                out.push(last_reply(pending.caller_id, Reply::Answer(answer.clone())));
             }
         }
         for (_, waits) in core::mem::take(&mut self.waits) {
-            for ticket in waits.into_keys() {
-                self.tickets.remove(&ticket);
-                out.push(last_reply(ticket, Reply::Answer(answer.clone())));
+            for caller_id in waits.into_keys() {
+                self.locations.remove(&caller_id);
+                out.push(last_reply(caller_id, Reply::Answer(answer.clone())));
             }
         }
         self.deferred.clear();
@@ -196,36 +196,36 @@ impl PendingRequests {
     pub fn on_answer(&mut self, number: u64, answer: Answer, out: Out<'_>) {
         let Some(pending) = self.unanswered.remove(&number) else { return };
         self.unsent.remove(&number);
-        self.tickets.remove(&pending.ticket);
-        let PendingRequest { ticket, request, until, .. } = pending;
+        self.locations.remove(&pending.caller_id);
+        let PendingRequest { caller_id, request, until, .. } = pending;
         let session = match &answer.outcome {
             Ok(Done::Opened { session, .. }) => Some(*session),
             _ => request.session.map(|(session, _)| session),
         };
         let awaited = answer.outcome.as_ref().ok().and_then(|done| next_event(done, &request.act, until));
         let (Some(session), Some((event, path))) = (session, awaited) else {
-            return out.push(last_reply(ticket, Reply::Answer(answer)));
+            return out.push(last_reply(caller_id, Reply::Answer(answer)));
         };
         // A waiting caller receives its result now, and another reply when it loses what it holds.
         if event == WaitEvent::Loss {
-            out.push(Effect::Reply { ticket, reply: Reply::Answer(answer), last: false });
+            out.push(Effect::Reply { caller_id, reply: Reply::Answer(answer), last: false });
         }
         let key = match (event, path) {
             (WaitEvent::Passage { .. }, Some(path)) => WaitKey::Barrier(path),
             (_, Some(path)) => WaitKey::Name(path, session),
             (_, None) => WaitKey::Session(session),
         };
-        self.add_wait(key, ticket, Wait { session, until, event });
+        self.add_wait(key, caller_id, Wait { session, until, event });
     }
 
-    fn add_wait(&mut self, key: WaitKey, ticket: u64, wait: Wait) {
-        self.tickets.insert(ticket, Location::Waiting(key.clone()));
-        self.waits.entry(key).or_default().insert(ticket, wait);
+    fn add_wait(&mut self, key: WaitKey, caller_id: u64, wait: Wait) {
+        self.locations.insert(caller_id, Location::Waiting(key.clone()));
+        self.waits.entry(key).or_default().insert(caller_id, wait);
     }
 
-    fn remove_wait(&mut self, key: &WaitKey, ticket: u64) {
+    fn remove_wait(&mut self, key: &WaitKey, caller_id: u64) {
         if let Some(waits) = self.waits.get_mut(key) {
-            waits.remove(&ticket);
+            waits.remove(&caller_id);
             if waits.is_empty() {
                 self.waits.remove(key);
             }
@@ -247,7 +247,7 @@ impl PendingRequests {
                 let key = WaitKey::Name(binding.path.clone(), binding.session);
                 self.resolve_waits(&key, out, |wait| {
                     let held = answer(Ok(Done::Held { token: binding.token }));
-                    (wait.event == WaitEvent::Hold).then_some(Reply::Answer(held))
+                    (wait.event == WaitEvent::Acquisition).then_some(Reply::Answer(held))
                 });
             }
             StateEvent::Unbound { binding, end } => {
@@ -258,7 +258,7 @@ impl PendingRequests {
                 let key = WaitKey::Name(path.clone(), *session);
                 let outcome = if has_ended(*session) { Err(Denial::SessionEnded) } else { Ok(Done::Released) };
                 self.resolve_waits(&key, out, |wait| {
-                    (wait.event == WaitEvent::Hold).then(|| Reply::Answer(answer(outcome.clone())))
+                    (wait.event == WaitEvent::Acquisition).then(|| Reply::Answer(answer(outcome.clone())))
                 });
             }
             StateEvent::Ended { session, end, .. } => {
@@ -266,11 +266,11 @@ impl PendingRequests {
             }
             StateEvent::Barrier { path, generation, step } => {
                 let key = WaitKey::Barrier(path.clone());
-                let met = |wait: &Wait| match barrier_outcome(wait, *generation, step)? {
+                let outcome_for = |wait: &Wait| match barrier_outcome(wait, *generation, step)? {
                     Err(Denial::NotThere) if has_ended(wait.session) => Some(Err(Denial::SessionEnded)),
                     outcome => Some(outcome),
                 };
-                self.resolve_waits(&key, out, |wait| met(wait).map(|outcome| Reply::Answer(answer(outcome))));
+                self.resolve_waits(&key, out, |wait| outcome_for(wait).map(|outcome| Reply::Answer(answer(outcome))));
             }
             StateEvent::GrantBegan { .. } | StateEvent::Rules(_) | StateEvent::Opened { .. } => {}
         }
@@ -280,16 +280,16 @@ impl PendingRequests {
     fn resolve_waits(&mut self, key: &WaitKey, out: Out<'_>, reply_for: impl Fn(&Wait) -> Option<Reply>) {
         let Some(waits) = self.waits.get(key) else { return };
         let resolved: Vec<(u64, Wait, Reply)> =
-            waits.iter().filter_map(|(ticket, wait)| Some((*ticket, wait.clone(), reply_for(wait)?))).collect();
-        for (ticket, wait, reply) in resolved {
-            self.remove_wait(key, ticket);
-            self.tickets.remove(&ticket);
-            let continues = wait.event == WaitEvent::Hold
+            waits.iter().filter_map(|(caller_id, wait)| Some((*caller_id, wait.clone(), reply_for(wait)?))).collect();
+        for (caller_id, wait, reply) in resolved {
+            self.remove_wait(key, caller_id);
+            self.locations.remove(&caller_id);
+            let continues = wait.event == WaitEvent::Acquisition
                 && wait.until == WaitUntil::Lost
                 && matches!(&reply, Reply::Answer(Answer { outcome: Ok(Done::Held { .. }), .. }));
-            out.push(Effect::Reply { ticket, reply, last: !continues });
+            out.push(Effect::Reply { caller_id, reply, last: !continues });
             if continues {
-                self.add_wait(key.clone(), ticket, Wait { event: WaitEvent::Loss, ..wait });
+                self.add_wait(key.clone(), caller_id, Wait { event: WaitEvent::Loss, ..wait });
             }
         }
     }
@@ -300,7 +300,7 @@ impl PendingRequests {
 fn next_event(done: &Done, act: &Act, until: WaitUntil) -> Option<(WaitEvent, Option<Path>)> {
     match (done, act, until) {
         (_, _, WaitUntil::Answer) => None,
-        (Done::Queued { .. }, Act::Acquire(claim), _) => Some((WaitEvent::Hold, Some(claim.path.clone()))),
+        (Done::Queued { .. }, Act::Acquire(claim), _) => Some((WaitEvent::Acquisition, Some(claim.path.clone()))),
         (Done::Held { .. }, Act::Acquire(claim), WaitUntil::Lost) => Some((WaitEvent::Loss, Some(claim.path.clone()))),
         (Done::Bound { .. }, Act::Bind { path, .. }, WaitUntil::Lost) => Some((WaitEvent::Loss, Some(path.clone()))),
         (Done::Opened { .. } | Done::Renewed { .. }, _, WaitUntil::Lost) => Some((WaitEvent::Loss, None)),
@@ -329,8 +329,8 @@ fn barrier_outcome(wait: &Wait, step_generation: u64, step: &BarrierStep) -> Opt
 }
 
 /// Builds the last reply to a request.
-pub fn last_reply(ticket: u64, reply: Reply) -> Effect {
-    Effect::Reply { ticket, reply, last: true }
+pub fn last_reply(caller_id: u64, reply: Reply) -> Effect {
+    Effect::Reply { caller_id, reply, last: true }
 }
 
 #[cfg(test)]

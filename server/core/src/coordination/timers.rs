@@ -18,7 +18,7 @@ pub enum TimerKey {
     /// A session expires.
     Session(SessionId),
     /// The reservation of a name, made at this revision, ends.
-    Delay(Path, Revision),
+    Reservation(Path, Revision),
     /// This generation of a barrier times out.
     Barrier(Path, u64),
     /// The reservation of all names after a loss of the state ends.
@@ -47,7 +47,7 @@ impl Timers {
     pub fn start(&mut self, now: Instant, clock: Clock) {
         let (key, span) = match clock {
             Clock::Session(id, span) => (TimerKey::Session(id), span),
-            Clock::Delay(path, since, span) => (TimerKey::Delay(path, since), span),
+            Clock::Delay(path, since, span) => (TimerKey::Reservation(path, since), span),
             Clock::Barrier(path, generation, span) => (TimerKey::Barrier(path, generation), span),
             Clock::HoldOff(span) => (TimerKey::HoldOff, span),
         };
@@ -108,7 +108,7 @@ impl Timers {
             let remaining = deadline.since(now);
             match key {
                 TimerKey::Session(id) => state.session(*id).map(|_| Clock::Session(*id, remaining)),
-                TimerKey::Delay(path, since) => Some(Clock::Delay(path.clone(), *since, remaining)),
+                TimerKey::Reservation(path, since) => Some(Clock::Delay(path.clone(), *since, remaining)),
                 TimerKey::Barrier(path, generation) => Some(Clock::Barrier(path.clone(), *generation, remaining)),
                 TimerKey::HoldOff => Some(Clock::HoldOff(remaining)),
             }

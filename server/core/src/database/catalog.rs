@@ -50,18 +50,18 @@ pub struct Catalog {
     /// The service definitions.
     pub services: BTreeMap<ServiceName, Arc<Service>>,
     /// The services that an operator has stopped or disabled. All others are to run.
-    pub intents: BTreeMap<ServiceName, Intent>,
+    pub stop_intents: BTreeMap<ServiceName, Intent>,
     /// Nodes on which no service is to run, and why.
     pub drained: BTreeMap<NodeName, String>,
     /// Finished tasks (services that run once), each with the version of the definition that it ran.
     pub finished: BTreeMap<FinishedInstance, u64>,
     /// The scopes in maintenance, each with the reason. Their instances are not started, stopped or checked.
-    pub maintained: BTreeMap<Scope, String>,
+    pub in_maintenance: BTreeMap<Scope, String>,
     /// Instances that keep running in maintenance, even without their agents. No other node starts such an instance
     /// until it is known to have ended, or an agent checks it again.
     pub unsupervised: Units,
     /// In a cluster of clusters, `unsupervised` lists the tickets that no timeout frees. This map has their origins.
-    pub origins: BTreeMap<(Slot, NodeName), TicketOrigin>,
+    pub ticket_origins: BTreeMap<(Slot, NodeName), TicketOrigin>,
     /// The definition of each service before its last change. Version 0 means that no instance can have it.
     pub previous: BTreeMap<ServiceName, Arc<Service>>,
     /// Fence devices, duties, suspects and proofs.
@@ -167,7 +167,8 @@ impl Catalog {
     /// Restores the catalog of a backup. Instances of unchanged services continue. All other services receive a new
     /// version, since versions may have been used twice.
     pub fn restore(&mut self, backup: &Self) {
-        let Self { revision, mut services, finished, unsupervised, origins, mut fencing, .. } = core::mem::take(self);
+        let Self { revision, mut services, finished, unsupervised, ticket_origins: origins, mut fencing, .. } =
+            core::mem::take(self);
         // The devices of a backup may describe old cabling and switch the wrong machines, so current devices are kept.
         if fencing.config.devices.is_empty() {
             fencing.configure(backup.fencing.config.clone());
@@ -182,12 +183,12 @@ impl Catalog {
             services,
             finished,
             unsupervised,
-            origins,
+            ticket_origins: origins,
             fencing,
             ..backup.clone()
         };
         self.previous.values_mut().for_each(|service| Arc::make_mut(service).version = 0);
-        self.fencing.acquisitions.retain(|name, _| self.services.contains_key(name));
+        self.fencing.resource_revisions.retain(|name, _| self.services.contains_key(name));
         self.apply(changed);
         // Tasks that had finished by then do not run again.
         for (finished, version) in &backup.finished {
@@ -215,21 +216,21 @@ impl Catalog {
                 Edit::Remove(name) => {
                     self.previous.remove(&name);
                     self.services.remove(&name);
-                    self.fencing.acquisitions.remove(&name);
-                    self.intents.remove(&name);
-                    self.maintained.remove(&Scope::Service(name));
+                    self.fencing.resource_revisions.remove(&name);
+                    self.stop_intents.remove(&name);
+                    self.in_maintenance.remove(&Scope::Service(name));
                 }
-                Edit::SetIntent(name, Some(intent)) => drop(self.intents.insert(name, intent)),
-                Edit::SetIntent(name, None) => drop(self.intents.remove(&name)),
+                Edit::SetIntent(name, Some(intent)) => drop(self.stop_intents.insert(name, intent)),
+                Edit::SetIntent(name, None) => drop(self.stop_intents.remove(&name)),
                 Edit::Drain(node, Some(reason)) => drop(self.drained.insert(node, reason)),
                 Edit::Drain(node, None) => drop(self.drained.remove(&node)),
-                Edit::Maintain(scope, Some(reason)) => drop(self.maintained.insert(scope, reason)),
-                Edit::Maintain(scope, None) => drop(self.maintained.remove(&scope)),
+                Edit::Maintain(scope, Some(reason)) => drop(self.in_maintenance.insert(scope, reason)),
+                Edit::Maintain(scope, None) => drop(self.in_maintenance.remove(&scope)),
                 Edit::ConfirmStopped(node) => {
                     let is_unsupervised = |slot: &Slot| self.unsupervised.contains(&(slot.clone(), node.clone()));
                     self.fencing.duties.retain(|slot, duty| duty.holder.name != node || !is_unsupervised(slot));
                     self.unsupervised.retain(|(_, host)| *host != node);
-                    self.origins.retain(|(_, host), _| *host != node);
+                    self.ticket_origins.retain(|(_, host), _| *host != node);
                 }
             }
         }
@@ -239,8 +240,9 @@ impl Catalog {
         unprobed.retain(|name| self.needs_all_probes(name));
         self.fencing.unprobed = unprobed;
         // A task that was stopped or redefined must run again, so its entry in `finished` is dropped.
-        let is_valid = |((slot, _), version): &(FinishedInstance, u64)| self.can_finish(&slot.service, *version);
-        self.finished = finished.into_iter().filter(is_valid).collect();
+        let is_still_finished =
+            |((slot, _), version): &(FinishedInstance, u64)| self.can_finish(&slot.service, *version);
+        self.finished = finished.into_iter().filter(is_still_finished).collect();
     }
 
     fn put(&mut self, service: &Service, version: u64) {
@@ -249,10 +251,9 @@ impl Catalog {
         }
         let old_fingerprint = self.services.get(&service.name).map(|old| old.resource.fingerprint);
         // Without a duty or a suspect, no old instance can hold the new resource, so only storage records the revision.
-        let may_take_over =
-            !self.fencing.duties.is_empty() || !self.fencing.suspects.is_empty() || service.is_storage();
-        if old_fingerprint != Some(service.resource.fingerprint) && may_take_over {
-            self.fencing.acquisitions.insert(service.name.clone(), self.revision);
+        let may_conflict = !self.fencing.duties.is_empty() || !self.fencing.suspects.is_empty() || service.is_storage();
+        if old_fingerprint != Some(service.resource.fingerprint) && may_conflict {
+            self.fencing.resource_revisions.insert(service.name.clone(), self.revision);
         }
         let new = Arc::new(Service { version, revision: self.revision, ..service.clone() });
         if let Some(old) =
@@ -281,7 +282,7 @@ impl Catalog {
     /// Returns whether an operator may move the resource of a service by hand: the cluster or the service (checked
     /// with the dummy node `NodeName::lowest()`), or a node with a duty for it, is in maintenance.
     #[must_use]
-    pub fn is_unmanaged(&self, name: &ServiceName) -> bool {
+    pub fn is_movable_by_hand(&self, name: &ServiceName) -> bool {
         self.is_maintained(name, &NodeName::lowest())
             || self.fencing.holders(name).any(|node| self.is_maintained(name, node))
     }
@@ -290,7 +291,7 @@ impl Catalog {
     #[must_use]
     pub fn suspects_in_maintenance(&self, nodes: &[NodeName]) -> Vec<(ServiceName, NodeName)> {
         let mut suspects = Vec::new();
-        for name in self.services.keys().filter(|name| self.needs_all_probes(name) && self.is_unmanaged(name)) {
+        for name in self.services.keys().filter(|name| self.needs_all_probes(name) && self.is_movable_by_hand(name)) {
             let others = nodes.iter().filter(|node| self.fencing.holders(name).all(|holder| holder != *node));
             suspects.extend(others.map(|node| (name.clone(), node.clone())));
         }
@@ -302,21 +303,21 @@ impl Catalog {
     pub fn suspects_at_start(&self, name: &ServiceName, nodes: &[NodeName]) -> Vec<(ServiceName, NodeName)> {
         let nodes = nodes
             .iter()
-            .filter(|node| self.maintained.contains_key(&Scope::Node((*node).clone())) && !self.is_wanted(name));
-        let is_waiting = |service: &&Arc<Service>| {
+            .filter(|node| self.in_maintenance.contains_key(&Scope::Node((*node).clone())) && !self.is_wanted(name));
+        let is_idle_storage = |service: &&Arc<Service>| {
             self.needs_all_probes(&service.name)
                 && self.fencing.holders(&service.name).next().is_none()
                 && self.group_chain(service).any(|member| member.name == *name || member.requires.contains(name))
         };
         nodes
             .flat_map(|node| {
-                self.services.values().filter(is_waiting).map(|member| (member.name.clone(), node.clone()))
+                self.services.values().filter(is_idle_storage).map(|member| (member.name.clone(), node.clone()))
             })
             .collect()
     }
 
     /// Returns the instances whose failover needs a proof, because a timeout is not enough.
-    pub fn proof_slots(&self) -> impl Iterator<Item = Slot> {
+    pub fn slots_needing_proof(&self) -> impl Iterator<Item = Slot> {
         let services = self
             .services
             .values()
@@ -329,7 +330,8 @@ impl Catalog {
 
     /// Returns the instances that need a proof, and that a node may run although no duty records it.
     pub fn unaccounted_slots(&self, node: &NodeName) -> impl Iterator<Item = Slot> {
-        self.proof_slots().filter(move |slot| self.fencing.unaccounted_nodes(&slot.service).any(|other| other == node))
+        self.slots_needing_proof()
+            .filter(move |slot| self.fencing.unaccounted_nodes(&slot.service).any(|other| other == node))
     }
 
     /// Records that a task has finished with this version. This is not an operator's decision, so the revision stays.
@@ -344,9 +346,9 @@ impl Catalog {
     pub fn set_unsupervised(&mut self, unit: (Slot, NodeName), unsupervised: bool, origin: Option<TicketOrigin>) {
         if !unsupervised {
             self.unsupervised.remove(&unit);
-            self.origins.remove(&unit);
+            self.ticket_origins.remove(&unit);
         } else if self.unsupervised.len() < MAX_TOTAL_INSTANCES && !self.unsupervised.contains(&unit) {
-            self.origins.extend(origin.map(|origin| (unit.clone(), origin)));
+            self.ticket_origins.extend(origin.map(|origin| (unit.clone(), origin)));
             self.unsupervised.insert(unit);
         }
     }
@@ -355,31 +357,33 @@ impl Catalog {
     /// was formed anew has another id, and cannot know what is still running.
     #[must_use]
     pub fn is_origin_site(&self, unit: &(Slot, NodeName), id: NodeId) -> bool {
-        self.origins.get(unit).is_none_or(|origin| origin.site_id == id)
+        self.ticket_origins.get(unit).is_none_or(|origin| origin.site_id == id)
     }
 
     /// Returns whether the maintenance of service `name` covers service `other`. It covers the earlier services of its
     /// group, and with fencing the whole group.
     #[must_use]
     pub fn maintenance_covers(&self, name: &ServiceName, other: &ServiceName) -> bool {
-        self.services.get(name).zip(self.services.get(other)).is_some_and(|(member, own)| {
-            self.is_same_or_later_member(name, other) || self.requires_fencing(member) && self.share_a_node(member, own)
+        self.services.get(name).zip(self.services.get(other)).is_some_and(|(service, other_service)| {
+            self.is_same_or_later_member(name, other)
+                || self.requires_fencing(service) && self.share_a_node(service, other_service)
         })
     }
 
     /// Whether instances of a service on a node are in maintenance.
     #[must_use]
     pub fn is_maintained(&self, service: &ServiceName, node: &NodeName) -> bool {
-        let has = |scope: Scope| self.maintained.contains_key(&scope);
+        let has_scope = |scope: Scope| self.in_maintenance.contains_key(&scope);
         // A service must stop when its site loses its ticket, so it never counts as in maintenance.
         let needs_ticket = || self.services.get(service).is_some_and(|service| service.ticket.is_some());
-        let covers = |scope: &Scope| matches!(scope, Scope::Service(name) if self.maintenance_covers(name, service));
-        !self.maintained.is_empty()
+        let covers_via_group =
+            |scope: &Scope| matches!(scope, Scope::Service(name) if self.maintenance_covers(name, service));
+        !self.in_maintenance.is_empty()
             && !needs_ticket()
-            && (has(Scope::Cluster)
-                || has(Scope::Node(node.clone()))
-                || has(Scope::Service(service.clone()))
-                || self.maintained.keys().any(covers))
+            && (has_scope(Scope::Cluster)
+                || has_scope(Scope::Node(node.clone()))
+                || has_scope(Scope::Service(service.clone()))
+                || self.in_maintenance.keys().any(covers_via_group))
     }
 
     fn can_finish(&self, name: &ServiceName, version: u64) -> bool {
@@ -400,7 +404,7 @@ impl Catalog {
     /// Whether a service is to run.
     #[must_use]
     pub fn is_wanted(&self, name: &ServiceName) -> bool {
-        self.services.contains_key(name) && !self.intents.contains_key(name)
+        self.services.contains_key(name) && !self.stop_intents.contains_key(name)
     }
 
     /// Returns the start level of each service: at least its own, and above its dependencies, which must have no cycle.
@@ -418,9 +422,9 @@ impl Catalog {
             return *level;
         }
         let Some(service) = self.services.get(name) else { return 0 };
-        let needed =
+        let above_dependencies =
             service.dependencies().map(|dependency| self.level(dependency, levels) + 1).max().unwrap_or_default();
-        let level = needed.max(service.level);
+        let level = above_dependencies.max(service.level);
         levels.insert(name.clone(), level);
         level
     }
@@ -535,7 +539,7 @@ pub(crate) mod tests {
         catalog.apply([Edit::Put(Arc::new(service("b", &[])))]);
         assert_eq!(catalog.services[&name("b")].version, 3);
         catalog.apply([Edit::Remove(name("a"))]);
-        assert_eq!((catalog.intents.len(), catalog.revision), (0, 4));
+        assert_eq!((catalog.stop_intents.len(), catalog.revision), (0, 4));
     }
 
     #[test]

@@ -33,7 +33,7 @@ pub struct FenceState {
     /// The duties, by instance. An instance with a duty starts on no other node.
     pub duties: BTreeMap<Slot, Duty>,
     /// The catalog revision at which each service got its present resource, which an older duty may still cover.
-    pub acquisitions: BTreeMap<ServiceName, u64>,
+    pub resource_revisions: BTreeMap<ServiceName, u64>,
     /// New services with fencing, until their first duty or suspect. All voters must probe for their resources.
     pub unprobed: BTreeSet<ServiceName>,
     /// Nodes of a lost cluster. The last duties of that cluster are unknown, so each node may run any instance until it
@@ -48,7 +48,7 @@ pub struct FenceState {
     /// Devices that were asked to switch a node off, and not yet to switch it on.
     pub power_offs: BTreeSet<(DeviceName, NodeName)>,
     /// The agents whose nodes an operator wants switched off as a test.
-    pub tests: BTreeSet<Identity>,
+    pub test_targets: BTreeSet<Identity>,
     /// The number of the level that the test uses, from 1; 0 for the first level that works.
     pub test_level: u32,
 }
@@ -175,9 +175,9 @@ impl FenceState {
     pub(super) fn configure(&mut self, config: Arc<FenceConfig>) {
         for (name, node) in core::mem::take(&mut self.distrusted) {
             let (old, new) = (self.config.levels_of(&node).concat(), config.levels_of(&node).concat());
-            let inherits =
+            let inherits_distrust =
                 |device: &DeviceName| if new.contains(&name) { *device == name } else { !old.contains(device) };
-            let mut successors: Vec<_> = new.iter().filter(|device| inherits(device)).collect();
+            let mut successors: Vec<_> = new.iter().filter(|device| inherits_distrust(device)).collect();
             successors.extend(successors.is_empty().then_some(&name));
             self.distrusted.extend(successors.into_iter().map(|device| (device.clone(), node.clone())));
         }
@@ -210,14 +210,14 @@ impl FenceState {
             .suspects
             .iter()
             .filter(|(_, other)| other == node)
-            .map(|pair| FenceChange::Suspect(pair.clone(), false));
+            .map(|suspect| FenceChange::Suspect(suspect.clone(), false));
         suspects.chain(self.former_nodes.get(node).cloned().map(FenceChange::ClearFormerNode)).collect()
     }
 
     /// Returns whether an operator wants a node switched off as a test.
     #[must_use]
     pub fn has_test(&self, node: &NodeName) -> bool {
-        self.tests.iter().any(|target| target.name == *node)
+        self.test_targets.iter().any(|target| target.name == *node)
     }
 
     /// Returns whether services would wait for a lost node, and no device can give the proof in its place.
@@ -247,8 +247,8 @@ impl FenceState {
         if is_test && let Some(index) = self.test_level.checked_sub(1) {
             return levels.into_iter().nth(index as usize).into_iter().collect();
         }
-        let (trusted, others): (Vec<_>, Vec<_>) = levels.into_iter().partition(is_trusted);
-        if is_test && !others.is_empty() { others } else { trusted }
+        let (trusted, distrusted_levels): (Vec<_>, Vec<_>) = levels.into_iter().partition(is_trusted);
+        if is_test && !distrusted_levels.is_empty() { distrusted_levels } else { trusted }
     }
 
     /// Returns the changes that end the selected duties, one for each holder.
@@ -275,7 +275,7 @@ impl FenceState {
         &mut self,
         now: WallTime,
         change: FenceChange,
-        maintained_units: &mut Units,
+        unsupervised: &mut Units,
         is_maintained: impl Fn(&NodeName) -> bool,
     ) -> Option<String> {
         match change {
@@ -295,11 +295,11 @@ impl FenceState {
                 for (slot, _) in &slots {
                     self.duties.remove(slot);
                     if proof.as_ref().is_some_and(|proof| *proof != Proof::Node || !is_maintained(&holder.name)) {
-                        maintained_units.remove(&(slot.clone(), holder.name.clone()));
+                        unsupervised.remove(&(slot.clone(), holder.name.clone()));
                     }
                 }
                 if matches!(proof, Some(Proof::Devices(_))) && !slots.is_empty() {
-                    maintained_units.retain(|(_, node)| *node != holder.name);
+                    unsupervised.retain(|(_, node)| *node != holder.name);
                 }
                 self.record_proof(now, &holder, &slots, proof?)
             }
@@ -310,7 +310,7 @@ impl FenceState {
             FenceChange::Trust(device, node, false) => {
                 let line = format!("{device} may not be wired to {node}, and gives no proof any more");
                 self.proofs.remove(&node);
-                self.tests.retain(|target| target.name != node);
+                self.test_targets.retain(|target| target.name != node);
                 self.distrusted.insert((device, node)).then_some(line)
             }
             FenceChange::PowerOff(device, node, true) => {
@@ -322,13 +322,13 @@ impl FenceState {
                 None
             }
             // Two tests at once could not show which device has switched off which node, so the second is ignored.
-            FenceChange::BeginTest(..) if !self.tests.is_empty() => None,
+            FenceChange::BeginTest(..) if !self.test_targets.is_empty() => None,
             FenceChange::BeginTest(target, level) => {
                 self.test_level = level;
-                self.tests.insert(target.clone()).then(|| format!("power-off test of {} requested", target.name))
+                self.test_targets.insert(target.clone()).then(|| format!("power-off test of {} requested", target.name))
             }
             FenceChange::AbandonTest(target) => {
-                self.tests.remove(&target).then(|| format!("power-off test of {} failed", target.name))
+                self.test_targets.remove(&target).then(|| format!("power-off test of {} failed", target.name))
             }
             FenceChange::EndPowerOn(node) => {
                 self.proofs.get_mut(&node)?.power_on = false;
@@ -337,13 +337,13 @@ impl FenceState {
             FenceChange::ClearFormerNode(node) => {
                 self.former_nodes.remove(&node).then(|| format!("{node} of the lost cluster is accounted for"))
             }
-            FenceChange::Suspect(pair, true) => {
-                self.unprobed.remove(&pair.0);
-                self.suspects.insert(pair);
+            FenceChange::Suspect(suspect, true) => {
+                self.unprobed.remove(&suspect.0);
+                self.suspects.insert(suspect);
                 None
             }
-            FenceChange::Suspect(pair, false) => {
-                self.suspects.remove(&pair);
+            FenceChange::Suspect(suspect, false) => {
+                self.suspects.remove(&suspect);
                 None
             }
             FenceChange::Note(line) => Some(line),
@@ -358,15 +358,15 @@ impl FenceState {
         proof: Proof,
     ) -> Option<String> {
         let (node, is_off) = (&holder.name, matches!(proof, Proof::Devices(_)));
-        let is_test = is_off && self.tests.remove(holder);
+        let is_test = is_off && self.test_targets.remove(holder);
         if slots.is_empty() && !is_test {
             return None;
         }
         // A power-off clears all suspects of the node, and a watchdog only those of the services that it guarded.
         // Other proofs clear none: an agent that has not probed knows only its own instances.
-        let is_guarded =
+        let is_reset_by_watchdog =
             |service: &ServiceName| proof == Proof::Watchdog && slots.iter().any(|(slot, _)| slot.service == *service);
-        self.suspects.retain(|(service, other)| other != node || !is_off && !is_guarded(service));
+        self.suspects.retain(|(service, other)| other != node || !is_off && !is_reset_by_watchdog(service));
         let previous_off = self.proofs.get(node).and_then(|record| record.last_off);
         let is_real_off = is_off && !is_test;
         let stays_off = is_real_off

@@ -163,8 +163,8 @@ impl Database {
             ChangeKind::Finished { finished, version } => {
                 Arc::make_mut(&mut self.rules.catalog).finish(finished, version);
             }
-            ChangeKind::Unsupervised { unit, unsupervised: kept, origin } => {
-                Arc::make_mut(&mut self.rules.catalog).set_unsupervised(unit, kept, origin)
+            ChangeKind::Unsupervised { unit, unsupervised, origin } => {
+                Arc::make_mut(&mut self.rules.catalog).set_unsupervised(unit, unsupervised, origin)
             }
             // A fenced node may have returned under a later grant, so changes from an earlier epoch are dropped (F3).
             ChangeKind::Fencing { epoch, .. } if epoch != self.epoch => {
@@ -172,10 +172,10 @@ impl Database {
             }
             ChangeKind::Fencing { changes, .. } => {
                 for change in changes {
-                    let Catalog { fencing, unsupervised: kept, maintained, .. } =
-                        Arc::make_mut(&mut self.rules.catalog);
-                    let is_maintained = |node: &NodeName| maintained.contains_key(&catalog::Scope::Node(node.clone()));
-                    if let Some(line) = fencing.apply(wall, change, kept, is_maintained) {
+                    let Catalog { fencing, unsupervised, in_maintenance, .. } = Arc::make_mut(&mut self.rules.catalog);
+                    let is_maintained =
+                        |node: &NodeName| in_maintenance.contains_key(&catalog::Scope::Node(node.clone()));
+                    if let Some(line) = fencing.apply(wall, change, unsupervised, is_maintained) {
                         self.append_record_by(wall, RecordKind::Action(format!("fencing: {line}")), author.clone());
                     }
                 }
@@ -241,13 +241,13 @@ impl Database {
         self.rules.voter_grace = voter_grace;
         self.rules.longest_ttl = self.rules.longest_ttl.max(longest_ttl);
         let current = Arc::make_mut(&mut self.rules.catalog);
-        let maintained = current.maintained.clone();
+        let in_maintenance = current.in_maintenance.clone();
         current.restore(&catalog);
         // The current maintenance is kept only with this feature: earlier releases end it, and all voters must agree.
         if self.rules.features.contains(Features::FENCING) {
-            let room = catalog::MAX_DRAINED.saturating_sub(maintained.len());
-            current.maintained =
-                core::mem::take(&mut current.maintained).into_iter().take(room).chain(maintained).collect();
+            let room = catalog::MAX_DRAINED.saturating_sub(in_maintenance.len());
+            current.in_maintenance =
+                core::mem::take(&mut current.in_maintenance).into_iter().take(room).chain(in_maintenance).collect();
             current.fencing.former_nodes.extend(former_nodes.into_iter().flatten());
         }
         Arc::make_mut(&mut self.rules.access).restore(&access, is_own);

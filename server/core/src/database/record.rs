@@ -52,9 +52,9 @@ pub enum RecordKind {
         /// Number of members.
         members: u32,
         /// Nodes that joined, at most 64.
-        came: Vec<NodeName>,
+        joined: Vec<NodeName>,
         /// Nodes that left, at most 64.
-        went: Vec<NodeName>,
+        departed: Vec<NodeName>,
         /// The causes, as text.
         causes: Vec<String>,
     },
@@ -128,8 +128,8 @@ impl Record {
     fn bytes(&self) -> usize {
         let names = |names: &[NodeName]| names.iter().map(|name| name.as_str().len() + 2).sum::<usize>();
         let texts = match &self.kind {
-            RecordKind::View { came, went, causes, .. } => {
-                names(came) + names(went) + causes.iter().map(|cause| cause.len() + 3).sum::<usize>()
+            RecordKind::View { joined, departed, causes, .. } => {
+                names(joined) + names(departed) + causes.iter().map(|cause| cause.len() + 3).sum::<usize>()
             }
             RecordKind::Evicted { reason, .. } => reason.len(),
             RecordKind::Action(text) | RecordKind::Refused { text, .. } => text.len(),
@@ -212,9 +212,9 @@ impl History {
         if self.records.iter().rev().any(is_same_view) {
             return;
         }
-        let names = |came: bool| {
+        let names = |joined: bool| {
             let is_selected =
-                |kind| matches!(kind, CauseKind::Joined | CauseKind::Restarted | CauseKind::Returned) == came;
+                |kind| matches!(kind, CauseKind::Joined | CauseKind::Restarted | CauseKind::Returned) == joined;
             let changed =
                 view.causes.iter().filter(move |cause| cause.kind != CauseKind::Interrupted && is_selected(cause.kind));
             changed.map(|cause| cause.name.clone()).take(MAX_NAMES).collect()
@@ -227,7 +227,8 @@ impl History {
         };
         let causes = view.causes.iter().take(MAX_NAMES).map(|cause| truncate(cause.to_string())).collect();
         let members = view.members.len() as u32;
-        let kind = RecordKind::View { id: view.id.clone(), members, came: names(true), went: names(false), causes };
+        let kind =
+            RecordKind::View { id: view.id.clone(), members, joined: names(true), departed: names(false), causes };
         self.push(view.committed, epoch, kind);
     }
 }

@@ -18,7 +18,7 @@ impl Database {
     pub fn uses_proofs(&self) -> bool {
         let catalog = &self.rules.catalog;
         self.rules.features.contains(Features::FENCING)
-            && (catalog.proof_slots().next().is_some() || !catalog.fencing.config.devices.is_empty())
+            && (catalog.slots_needing_proof().next().is_some() || !catalog.fencing.config.devices.is_empty())
     }
 
     /// Returns the nodes that the history shows as members in its last week.
@@ -26,9 +26,9 @@ impl Database {
         // The time at which each node left; none while it is a member.
         let mut departures: BTreeMap<&NodeName, Option<WallTime>> = BTreeMap::new();
         for record in self.history.iter() {
-            if let RecordKind::View { came, went, .. } = &record.kind {
-                departures.extend(went.iter().map(|node| (node, Some(record.time))));
-                departures.extend(came.iter().map(|node| (node, None)));
+            if let RecordKind::View { joined, departed, .. } = &record.kind {
+                departures.extend(departed.iter().map(|node| (node, Some(record.time))));
+                departures.extend(joined.iter().map(|node| (node, None)));
             }
         }
         let end = self.history.iter().next_back().map_or(0, |record| record.time.0);
@@ -54,7 +54,7 @@ impl Database {
             let nodes = self.known_nodes().into_iter().chain(voters).collect();
             let state = &mut Arc::make_mut(&mut self.rules.catalog).fencing;
             state.former_nodes = nodes;
-            state.tests.clear();
+            state.test_targets.clear();
             state.proofs.values_mut().for_each(|record| record.power_on = false);
         }
     }

@@ -21,44 +21,44 @@ impl Hash for Integration {
             form_until,
             peers,
             reports,
-            reach_states: marks,
+            reach_states,
             unconnected,
             evictions,
             unresponsive,
-            trusted_at: expected,
+            trusted_at,
             urgent,
             silences_until,
-            discovered: sought,
+            discovered,
             watched,
             current,
             in_view,
             stable,
             promised,
-            resume_deadline: resuming,
+            resume_deadline,
             last_report: _,
             history,
-            foreign_views: foreign,
+            foreign_views,
             foreign_version: _,
             overlay: _,
-            last_map_inputs: looked_at,
+            last_map_inputs,
             map,
-            ranking: order,
+            ranking,
             stage,
-            skipped: passed_over,
+            skipped,
             timer_token: _,
-            last_write: writes,
-            durable_write: durable,
-            batch_armed: batch_due,
+            last_write,
+            durable_write,
+            batch_armed,
             last_flood: _,
             beats_since_check: _,
             leaving,
             departed,
         } = self;
-        let is_map_current = looked_at.as_ref() == Some(&self.map_inputs());
-        (me, peers, reports, marks, unconnected, evictions, unresponsive, sought, watched).hash(state);
+        let is_map_current = last_map_inputs.as_ref() == Some(&self.map_inputs());
+        (me, peers, reports, reach_states, unconnected, evictions, unresponsive, discovered, watched).hash(state);
         (cluster, founding, suffrage, features_used).hash(state);
-        (form_until, expected, urgent, silences_until, batch_due, leaving, departed).hash(state);
-        (current, in_view, stable, promised, writes, durable, history, foreign).hash(state);
-        (is_map_current, map, order, stage, passed_over, resuming).hash(state);
+        (form_until, trusted_at, urgent, silences_until, batch_armed, leaving, departed).hash(state);
+        (current, in_view, stable, promised, last_write, durable_write, history, foreign_views).hash(state);
+        (is_map_current, map, ranking, stage, skipped, resume_deadline).hash(state);
     }
 }

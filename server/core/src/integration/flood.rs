@@ -95,7 +95,7 @@ impl Integration {
             self.foreign_views.insert(view.id.clone(), view.clone());
             self.foreign_version += 1;
             for (name, peer) in &self.peers {
-                if peer.up && peer.gets_all && name != from {
+                if peer.up && peer.gets_all_updates && name != from {
                     out.push(Effect::send(name, Payload::Views([view.clone()].into())));
                 }
             }
@@ -109,18 +109,18 @@ impl Integration {
 
     /// Passes on new reports and views.
     pub(super) fn flood(&mut self, now: Now, out: Out<'_>) {
-        let fresh = self.reports.take_unforwarded();
-        if fresh.is_empty() {
+        let unforwarded = self.reports.take_unforwarded();
+        if unforwarded.is_empty() {
             return;
         }
-        self.last_flood = (now.at, fresh.len() as u32);
+        self.last_flood = (now.at, unforwarded.len() as u32);
         for (name, peer) in self.peers.iter_mut().filter(|(_, peer)| peer.up) {
             let is_for_peer = |(report, from): &(Arc<Report>, Vec<NodeName>)| {
                 let is_own = report.origin.name == self.me.name;
-                (peer.gets_all || is_own) && !from.contains(name) && report.origin != peer.identity
+                (peer.gets_all_updates || is_own) && !from.contains(name) && report.origin != peer.identity
             };
             let updates: Vec<_> =
-                fresh.iter().filter(|updates| is_for_peer(updates)).map(|(report, _)| report.clone()).collect();
+                unforwarded.iter().filter(|updates| is_for_peer(updates)).map(|(report, _)| report.clone()).collect();
             for chunk in updates.chunks(reports::REPORTS_PER_MESSAGE) {
                 out.push(Effect::send(name, Payload::Reports(chunk.to_vec())));
             }
@@ -144,12 +144,12 @@ impl Integration {
     /// Recomputes the neighbours that receive all updates. New neighbours exchange summaries.
     pub(super) fn update_flood_peers(&mut self, out: Out<'_>) {
         let needs_all = |peer: &Peer| self.needs_all_updates(&peer.identity);
-        let changed = |(_, peer): &(&NodeName, &Peer)| peer.up && needs_all(peer) != peer.gets_all;
+        let changed = |(_, peer): &(&NodeName, &Peer)| peer.up && needs_all(peer) != peer.gets_all_updates;
         let changed: Vec<NodeName> = self.peers.iter().filter(changed).map(|(name, _)| name.clone()).collect();
         for name in changed {
             let Some(peer) = self.peers.get_mut(&name) else { continue };
-            peer.gets_all = !peer.gets_all;
-            if peer.gets_all {
+            peer.gets_all_updates = !peer.gets_all_updates;
+            if peer.gets_all_updates {
                 out.push(Effect::Send { peer: name, payload: self.summary(true) });
             }
         }
@@ -180,7 +180,7 @@ mod tests {
         for other in (1..=links).map(identity) {
             node.peers.insert(
                 other.name.clone(),
-                Peer { gets_all: node.needs_all_updates(&other), ..Peer::new(other, true) },
+                Peer { gets_all_updates: node.needs_all_updates(&other), ..Peer::new(other, true) },
             );
         }
         node
@@ -206,7 +206,7 @@ mod tests {
     }
 
     fn flood_peers(node: &Integration) -> BTreeSet<NodeName> {
-        node.peers.iter().filter(|(_, peer)| peer.gets_all).map(|(name, _)| name.clone()).collect()
+        node.peers.iter().filter(|(_, peer)| peer.gets_all_updates).map(|(name, _)| name.clone()).collect()
     }
 
     #[test]
@@ -215,9 +215,9 @@ mod tests {
         assert_eq!(flood_peers(&node).len(), 40, "while it forms, to all");
         assert!(install(&mut node, 36).is_empty());
         let outsiders: BTreeSet<_> = (36..=40).map(|number| identity(number).name).collect();
-        let close = flood_peers(&node);
-        assert!(close.is_superset(&outsiders), "who is not in the view has to learn what is known");
-        assert!(close.len() <= MAX_WATCHERS + outsiders.len(), "{close:?}");
+        let recipients = flood_peers(&node);
+        assert!(recipients.is_superset(&outsiders), "who is not in the view has to learn what is known");
+        assert!(recipients.len() <= MAX_WATCHERS + outsiders.len(), "{recipients:?}");
     }
 
     #[test]

@@ -28,9 +28,9 @@ impl Integration {
 
     /// Departs if no linked node has to agree any more: there is none, or all of them are leaving too.
     pub(super) fn check_departure(&mut self, out: Out<'_>) {
-        let stays =
+        let must_agree =
             |(name, peer): (&NodeName, &Peer)| peer.up && self.reports.get(name).is_none_or(|report| !report.leaving);
-        if !self.peers.iter().any(stays) {
+        if !self.peers.iter().any(must_agree) {
             self.depart(true, out);
         }
     }

@@ -205,10 +205,10 @@ impl<'a> Topology<'a> {
     /// reaching the other.
     fn undecided_pairs(&self) -> Vec<(u32, u32)> {
         let present = self.present_members(self.current, self.overlay);
-        let is_open = |a: usize, b: usize| present[a] && present[b] && self.reports.is_pending(a, b);
-        let open =
-            |a: usize| self.overlay.watchers(a).filter(move |&b| is_open(a, b)).map(move |b| (a as u32, b as u32));
-        members(&present).flat_map(open).collect()
+        let is_undecided = |a: usize, b: usize| present[a] && present[b] && self.reports.is_pending(a, b);
+        let pairs_of =
+            |a: usize| self.overlay.watchers(a).filter(move |&b| is_undecided(a, b)).map(move |b| (a as u32, b as u32));
+        members(&present).flat_map(pairs_of).collect()
     }
 
     /// Returns the members of a view that have reported with the boot that the view lists. `overlay` belongs to that
@@ -334,17 +334,17 @@ impl<'a> Topology<'a> {
     /// back at once, and would leave again with the next outage.
     fn drop_moved_members(&self, in_base: &mut NodeSet, base: &ViewRecord, best: usize) {
         let Some(best) = self.reports.at(best).map(|report| &report.origin) else { return };
-        let is_gone = |view: &Arc<ViewRecord>| view.id > base.id && !view.contains(best);
+        let is_later_without_best = |view: &Arc<ViewRecord>| view.id > base.id && !view.contains(best);
         for (number, is_member) in in_base.iter_mut().enumerate().filter(|(_, is_member)| **is_member) {
-            *is_member = !self.view_of(number).is_some_and(is_gone);
+            *is_member = !self.view_of(number).is_some_and(is_later_without_best);
         }
     }
 
     /// Whether a member stays: at least a third of its watchers reach it. Watchers that only damp it do not count,
     /// since a new member may have watchers that remember an outage.
     fn keeps_member(&self, number: usize, overlay: &Overlay, remaining: &NodeSet) -> bool {
-        let is_not_held = |watcher: &usize| !self.is_held(*watcher, number);
-        let (reached, decided) = self.count_verdicts(number, overlay.watchers(number).filter(is_not_held), remaining);
+        let is_undamped = |watcher: &usize| !self.is_damped(*watcher, number);
+        let (reached, decided) = self.count_verdicts(number, overlay.watchers(number).filter(is_undamped), remaining);
         reached * 3 >= decided
     }
 
@@ -414,11 +414,11 @@ impl<'a> Topology<'a> {
         while !newcomers.is_empty() {
             let overlay = Overlay::new(self.roster(), members(group).map(|number| number as u32).collect());
             let tally = |number: usize| self.count_verdicts(number, overlay.watchers(number), group);
-            let in_danger = |&number: &usize| {
+            let is_member_at_risk = |&number: &usize| {
                 let (reached, decided) = tally(number);
                 reached * 3 < decided && !newcomers.contains(&number)
             };
-            let endangered: Vec<usize> = members(group).filter(in_danger).collect();
+            let endangered: Vec<usize> = members(group).filter(is_member_at_risk).collect();
             let endangers = |number: usize| {
                 let is_watcher_of = |&member: &usize| overlay.watchers(member).any(|watcher| watcher == number);
                 endangered.iter().any(|member| is_watcher_of(member) && self.reports.is_denied(number, *member))
@@ -439,17 +439,17 @@ impl<'a> Topology<'a> {
                 misfit.then(|| (reached * 1000 / decided.max(1), Reverse(self.rank(number)), number))
             };
             let Some((.., worst)) = newcomers.iter().filter_map(misfit).min() else { break };
-            let held_back = overlay.watchers(worst).all(|watcher| self.reports.is_pending(worst, watcher));
-            let waits = held_back && blocks.contains_key(&worst);
+            let is_only_damped = overlay.watchers(worst).all(|watcher| self.reports.is_pending(worst, watcher));
+            let block_waits = is_only_damped && blocks.contains_key(&worst);
             let view = |number: usize| self.view_of(number).map(|view| &view.id);
-            let is_out = |number: usize| number == worst || waits && view(number) == view(worst);
+            let is_out = |number: usize| number == worst || block_waits && view(number) == view(worst);
             newcomers.iter().filter(|&&number| is_out(number)).for_each(|&number| group[number] = false);
             newcomers.retain(|&number| group[number]);
         }
     }
 
     /// Whether two nodes do not reach each other only because of flap damping.
-    fn is_held(&self, a: usize, b: usize) -> bool {
+    fn is_damped(&self, a: usize, b: usize) -> bool {
         self.reports.is_denied(a, b) && self.reports.is_pending(a, b)
     }
 

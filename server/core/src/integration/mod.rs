@@ -80,13 +80,21 @@ struct Peer {
     /// Whether the peer was recently sent this node's view.
     has_view: bool,
     /// Whether the peer receives all updates, and not only this node's own.
-    gets_all: bool,
+    gets_all_updates: bool,
 }
 
 impl Peer {
     /// Creates the state of a newly known peer.
     fn new(identity: Identity, up: bool) -> Self {
-        Self { identity, up, trusted: false, stale: false, losses: Vec::new(), has_view: false, gets_all: false }
+        Self {
+            identity,
+            up,
+            trusted: false,
+            stale: false,
+            losses: Vec::new(),
+            has_view: false,
+            gets_all_updates: false,
+        }
     }
 }
 
@@ -222,11 +230,11 @@ impl Integration {
     pub fn on_link_up(&mut self, now: Now, hello: &Hello, out: Out<'_>) {
         let identity = hello.identity.clone();
         let name = identity.name.clone();
-        let gets_all = self.needs_all_updates(&identity);
+        let gets_all_updates = self.needs_all_updates(&identity);
         // A site's node that has moved to another machine counted as reached throughout, so it stays trusted.
         let trusted =
             self.peers.get(&name).is_some_and(|previous| previous.trusted && previous.identity == hello.identity);
-        let peer = Peer { gets_all, trusted, ..Peer::new(identity, true) };
+        let peer = Peer { gets_all_updates, trusted, ..Peer::new(identity, true) };
         let restarted =
             self.peers.insert(name.clone(), peer).is_some_and(|previous| previous.identity != hello.identity);
         if restarted || self.urgent {
@@ -371,14 +379,14 @@ impl Integration {
     /// nodes fall silent together, all their watchers notice this within one heartbeat.
     fn record_silences(&mut self, now: Now, previous: Option<&Report>, name: &NodeName) {
         let Some(report) = self.reports.get(name) else { return };
-        let missed_before = |missed: &NodeName| {
+        let was_reported_lost = |lost: &NodeName| {
             let others = self.reports.iter().filter(|other| other.origin.name != *name);
-            previous.into_iter().chain(others.map(AsRef::as_ref)).any(|other| lists_unreached(other, missed))
+            previous.into_iter().chain(others.map(AsRef::as_ref)).any(|other| lists_unreached(other, lost))
         };
         let fell_silent = |unreached: &Unreached| {
             unreached.losses.iter().any(|(_, loss)| matches!(loss, Loss::Silent(_) | Loss::PeerSilent))
                 && previous.is_some()
-                && !missed_before(&unreached.name)
+                && !was_reported_lost(&unreached.name)
         };
         if report.unreached.iter().any(fell_silent) {
             self.silences_until = now.at + self.settings.heartbeat + self.settings.settle_time;

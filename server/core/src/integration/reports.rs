@@ -47,7 +47,7 @@ struct ReportEntry {
     reached: Vec<u32>,
     unreached: Vec<u32>,
     /// Unreached nodes that answer, and will be trusted soon when flap damping ends.
-    held: Vec<u32>,
+    damped: Vec<u32>,
     /// Unreached nodes that a common neighbour can reach.
     relayed: Vec<u32>,
     unresponsive: Vec<u32>,
@@ -57,8 +57,8 @@ struct ReportEntry {
 /// so both are left out.
 impl Hash for Reports {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self { roster: _, newest: _, count, unforwarded: fresh, forgotten, limit: _, version: _ } = self;
-        (count, fresh, forgotten).hash(state);
+        let Self { roster: _, newest: _, count, unforwarded, forgotten, limit: _, version: _ } = self;
+        (count, unforwarded, forgotten).hash(state);
         self.iter().for_each(|report| report.hash(state));
     }
 }
@@ -106,10 +106,10 @@ impl Reports {
             let selected = report.unreached.iter().filter(|unreached| is_selected(unreached));
             selected.filter_map(|unreached| self.intern_mentioned(&unreached.name)).collect()
         };
-        let (held, relayed) = (unreached(|unreached| unreached.held), unreached(|unreached| unreached.relayed));
+        let (damped, relayed) = (unreached(|unreached| unreached.is_damped), unreached(|unreached| unreached.relayed));
         let unreached = unreached(|_| true);
         let unresponsive = report.unresponsive.iter().filter_map(|name| self.intern_mentioned(name)).collect();
-        self.newest[number] = ReportEntry { report: Some(report), reached, unreached, held, relayed, unresponsive };
+        self.newest[number] = ReportEntry { report: Some(report), reached, unreached, damped, relayed, unresponsive };
     }
 
     /// Returns the number of a node, and assigns one if needed.
@@ -193,7 +193,7 @@ impl Reports {
     pub fn is_pending(&self, a: usize, b: usize) -> bool {
         let denies = |from: usize, to: usize| {
             let (entry, to) = (&self.newest[from], to as u32);
-            entry.unreached.contains(&to) && !entry.held.contains(&to)
+            entry.unreached.contains(&to) && !entry.damped.contains(&to)
         };
         !denies(a, b) && !denies(b, a)
     }

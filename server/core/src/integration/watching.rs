@@ -155,13 +155,14 @@ impl Integration {
         let reported_reached = self.reports.get(&self.me.name);
         let reported_reached =
             |name: &NodeName| reported_reached.is_some_and(|report| report.reached.binary_search(name).is_ok());
-        let alive = |name: &NodeName, peer: &Peer| forming || !peer.stale && self.watched.contains(name);
-        let good = |(name, peer): &(&NodeName, &Peer)| peer.trusted && (reported_reached(name) || alive(name, peer));
-        let trusted = self.peers.iter().filter(good).map(|(name, _)| name);
+        let is_answering = |name: &NodeName, peer: &Peer| forming || !peer.stale && self.watched.contains(name);
+        let counts_as_reached =
+            |(name, peer): &(&NodeName, &Peer)| peer.trusted && (reported_reached(name) || is_answering(name, peer));
+        let trusted = self.peers.iter().filter(counts_as_reached).map(|(name, _)| name);
         let is_watcher = |name: &NodeName| reaching_me.contains(name) && self.may_watch_me(name);
-        let reported =
+        let must_report =
             |name: &&NodeName| forming || to_watch.contains(*name) || standby.contains(*name) || is_watcher(name);
-        let reached = trusted.filter(reported).cloned().collect();
+        let reached = trusted.filter(must_report).cloned().collect();
         let candidates: BTreeSet<NodeName> = to_watch.into_iter().chain(reaching_me).collect();
         let unreached = candidates
             .into_iter()
@@ -169,11 +170,11 @@ impl Integration {
             .map(|name| {
                 let peer = self.peers.get(&name);
                 let losses = peer.map(|peer| peer.losses.clone()).unwrap_or_default();
-                let held = self.is_held(now, &name);
+                let damped = self.is_damped(now, &name);
                 // A directly connected peer on hold has a known time at which it is trusted. A link without one is
                 // relayed.
                 let relayed = peer.is_some_and(|peer| peer.up) && self.trust_time(&name).is_none();
-                Unreached { name, losses, held, relayed }
+                Unreached { name, losses, is_damped: damped, relayed }
             })
             .collect();
         let clustered = self.current.as_ref().filter(|view| view.members.len() > 1);
@@ -203,7 +204,7 @@ impl Integration {
     }
 
     /// Whether a peer is connected again, and its hold is expected to end soon.
-    fn is_held(&self, now: Now, name: &NodeName) -> bool {
+    fn is_damped(&self, now: Now, name: &NodeName) -> bool {
         self.trust_time(name).is_some_and(|at| at <= now.at + MAX_AWAITED_HOLD)
     }
 
@@ -243,9 +244,9 @@ impl Integration {
             if self.is_trusted(&name) {
                 continue;
             }
-            let held_back = self.trust_time(&name).is_some_and(|at| at > now.at + timeout);
+            let has_long_hold = self.trust_time(&name).is_some_and(|at| at > now.at + timeout);
             let state = self.reach_states.entry(name).or_insert(ReachState::Waiting(now.at));
-            if held_back || state.is_overdue(now, timeout) {
+            if has_long_hold || state.is_overdue(now, timeout) {
                 *state = ReachState::Unreached;
             }
         }
@@ -277,14 +278,14 @@ impl Integration {
         }
         names.remove(&self.me.name);
         names.retain(|name| !self.evictions.has(name));
-        let busy = !matches!(self.stage, Stage::Idle);
+        let is_in_transition = !matches!(self.stage, Stage::Idle);
         // The loss of a node that this node reports as reached must be noticed soon.
         let own_report = self.reports.get(&self.me.name);
         let reported_reached =
             |name: &NodeName| own_report.is_some_and(|report| report.reached.binary_search(name).is_ok());
         let needed_link = |name: NodeName| {
             let report = self.reports.get(&name)?;
-            let is_watched = busy || to_watch.contains(&name) || reported_reached(&name);
+            let is_watched = is_in_transition || to_watch.contains(&name) || reported_reached(&name);
             let (identity, endpoints) = (report.origin.clone(), report.endpoints.clone());
             let needed_link = NeededLink { identity, endpoints, relays: self.relays(&name), is_watched };
             Some((name, needed_link))

@@ -284,7 +284,7 @@ impl Link {
         now: Instant,
         id: &ChannelId,
         session: u64,
-        known: u64,
+        echoed_session: u64,
         next_session: &mut u64,
         out: Out<'_>,
     ) {
@@ -298,7 +298,7 @@ impl Link {
                 self.on_peer_session(now, *next_session, out);
             }
         }
-        if known != self.own_session {
+        if echoed_session != self.own_session {
             return self.send_reset(out);
         }
         if self.state == LinkState::Reset {
@@ -401,10 +401,10 @@ impl Link {
 
     /// Whether a relayed channel remains although a direct channel has been good for a while.
     pub(super) fn has_idle_relay(&self, now: Instant, delay: Duration) -> bool {
-        let direct = |(id, channel): (&ChannelId, &LinkChannel)| {
+        let is_good_direct = |(id, channel): (&ChannelId, &LinkChannel)| {
             id.relay().is_none() && channel.fresh && now.since(channel.since) > delay
         };
-        self.channels.keys().any(|id| id.relay().is_some()) && self.channels.iter().any(direct)
+        self.channels.keys().any(|id| id.relay().is_some()) && self.channels.iter().any(is_good_direct)
     }
 
     pub(super) fn close_channels(&self, relayed_only: bool, out: Out<'_>) {

@@ -112,24 +112,24 @@ pub enum Command {
         /// The reason as text.
         reason: String,
         /// Comes back in the [`Outcome`].
-        ticket: u64,
+        caller_id: u64,
     },
     /// Lift an eviction.
     Readmit {
         /// The node.
         name: NodeName,
         /// Comes back in the [`Outcome`].
-        ticket: u64,
+        caller_id: u64,
     },
     /// After a disaster: create a new cluster from the data of this node, with the members of its view.
     Refound {
         /// Comes back in the [`Outcome`].
-        ticket: u64,
+        caller_id: u64,
     },
     /// A request about sessions, names or barriers; answered by [`Effect::CoordinationReply`].
     Coordinate {
         /// Comes back with each reply.
-        ticket: u64,
+        caller_id: u64,
         /// The request.
         request: Request,
         /// Selects the last reply that the caller waits for.
@@ -138,7 +138,7 @@ pub enum Command {
     /// The caller has stopped waiting.
     Cancel {
         /// Id of the request.
-        ticket: u64,
+        caller_id: u64,
     },
     /// A participant joins recovery. It receives orders by [`Effect::Call`].
     Register {
@@ -164,7 +164,7 @@ pub enum Command {
     /// Give recovery a directive, at the node that leads it; answered by [`Effect::DirectiveResult`].
     Direct {
         /// Comes back with the outcome.
-        ticket: u64,
+        caller_id: u64,
         /// The directive.
         directive: Directive,
     },
@@ -177,7 +177,7 @@ pub enum Command {
     /// Carry a request to another node; answered by [`Effect::Response`].
     SendRequest {
         /// Comes back with the answer.
-        ticket: u64,
+        caller_id: u64,
         /// The receiver; the leader of the log if none is given.
         to: Option<NodeName>,
         /// The request.
@@ -274,7 +274,7 @@ pub enum Effect {
     /// A command is done.
     Reply {
         /// Id of the command.
-        ticket: u64,
+        caller_id: u64,
         /// The result.
         outcome: Outcome,
     },
@@ -292,14 +292,14 @@ pub enum Effect {
     /// The leader has answered a request, or will not answer it.
     Response {
         /// Id of the request.
-        ticket: u64,
+        caller_id: u64,
         /// The answer.
         result: Result<Vec<u8>, DeliveryError>,
     },
     /// A reply to a request about sessions, names or barriers.
     CoordinationReply {
         /// Id of the request.
-        ticket: u64,
+        caller_id: u64,
         /// The reply.
         reply: Reply,
         /// Whether this is the last reply. If so, no [`Command::Cancel`] is needed.
@@ -317,7 +317,7 @@ pub enum Effect {
     /// The result of a directive.
     DirectiveResult {
         /// Id of the directive.
-        ticket: u64,
+        caller_id: u64,
         /// Whether the directive was accepted.
         outcome: Result<(), DirectiveError>,
     },

@@ -3,7 +3,7 @@
 
 use alloc::{sync::Arc, vec::Vec};
 
-use super::{Effect, LayerEffect, Node, Publication, Timer, recover::OWN_TICKET_BIT};
+use super::{Effect, LayerEffect, Node, Publication, Timer, recover::RECOVERY_REQUEST_BIT};
 use crate::{
     coordination::{self, Coordination, State},
     settings::Limits,
@@ -24,13 +24,13 @@ impl Node {
             coordination::Effect::Send { peer, message } => self.link(|links, out| {
                 links.send(now.at, &peer, Payload::Coordination(message), out);
             }),
-            coordination::Effect::Reply { ticket, reply, last } if ticket & OWN_TICKET_BIT != 0 => {
+            coordination::Effect::Reply { caller_id, reply, last } if caller_id & RECOVERY_REQUEST_BIT != 0 => {
                 self.recovery(now, out, |recovery, out| {
-                    recovery.on_reply(now.at, ticket & !OWN_TICKET_BIT, reply, last, out)
+                    recovery.on_reply(now.at, caller_id & !RECOVERY_REQUEST_BIT, reply, last, out)
                 });
             }
-            coordination::Effect::Reply { ticket, reply, last } => {
-                out.push(Effect::CoordinationReply { ticket, reply, last });
+            coordination::Effect::Reply { caller_id, reply, last } => {
+                out.push(Effect::CoordinationReply { caller_id, reply, last });
             }
             coordination::Effect::Publish(update) => {
                 if self.settings.seat.is_some() {
@@ -52,19 +52,19 @@ impl Node {
             self.update_needed_links(now.at);
             let grant = self.quorum.grant().cloned();
             let exclusive_since = self.quorum.exclusive_since().filter(|_| self.quorum.is_primary());
-            let leads = exclusive_since.map(|exclusive_since| coordination::LeaderConfig {
+            let leader_config = exclusive_since.map(|exclusive_since| coordination::LeaderConfig {
                 configs: self.quorum.voter_configs(),
                 replaced: self.quorum.replaced_voters(),
                 members: self.participants(),
                 exclusive_since,
             });
-            let sites =
+            let hosts_and_grants =
                 self.quorum.is_primary().then(|| (self.placement_hosts(), self.quorum.recorded_grants().clone()));
-            self.coordination(|coordination, out| coordination.on_grant(now.at, grant.as_ref(), leads, out));
+            self.coordination(|coordination, out| coordination.on_grant(now.at, grant.as_ref(), leader_config, out));
             // Services that may not continue stop first: the new grant must not rely on them.
             self.sync_lease(now);
             self.recovery(now, out, |recovery, out| recovery.on_timer(now.at, out));
-            self.recovery(now, out, |recovery, out| recovery.on_grant(now.at, grant.as_ref(), sites, out));
+            self.recovery(now, out, |recovery, out| recovery.on_grant(now.at, grant.as_ref(), hosts_and_grants, out));
             self.drain_effects(now, out);
         }
     }
@@ -115,8 +115,9 @@ impl Node {
     #[must_use]
     pub fn check_held(&self, now: Now, names: &[(Path, Token)]) -> Option<Result<Epoch, Path>> {
         let (epoch, ..) = self.quorum.granted(now)?;
-        let is_current = |held: &Result<Epoch, Path>| held.as_ref().ok().is_none_or(|held_epoch| *held_epoch == epoch);
-        self.coordination.check_held(names).filter(|held| self.quorum.is_primary() && is_current(held))
+        let is_current =
+            |result: &Result<Epoch, Path>| result.as_ref().ok().is_none_or(|held_epoch| *held_epoch == epoch);
+        self.coordination.check_held(names).filter(|result| self.quorum.is_primary() && is_current(result))
     }
 
     /// Returns the limits for clients, as this node is configured.

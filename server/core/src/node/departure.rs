@@ -18,8 +18,8 @@ pub(super) enum Departure {
     Staying,
     /// Other nodes take over the services and the vote. While services stop, `deadline` moves up to `max_deadline`.
     HandingOver {
-        until: Instant,
-        limit: Instant,
+        deadline: Instant,
+        max_deadline: Instant,
     },
     Leaving,
 }
@@ -39,9 +39,9 @@ pub enum DepartureVerdict {
     /// There is nothing to lose: the node is no member or leaves already, no other member stays, or quorum is lost already.
     Harmless,
     /// This node has no quorum, so it cannot know the effect on nodes that have quorum.
-    Unknown,
+    NoLocalQuorum,
     /// The view or the voters are changing, so the effect is not known yet.
-    Undecided,
+    ClusterChanging,
     /// The remaining nodes keep quorum, unless another node goes at the same time.
     KeepsQuorum(Explanation),
     /// The remaining nodes lose quorum.
@@ -62,21 +62,21 @@ impl Node {
         let expects_quorum = self.quorum.cluster().is_some() || self.settings.profile.bootstrap_expect > 0;
         if kind == DepartureKind::Eviction && expects_quorum {
             if self.quorum.granted(now).is_none() {
-                return DepartureVerdict::Unknown;
+                return DepartureVerdict::NoLocalQuorum;
             }
             // Quorum outlasts its view for a moment, even at a node that was just evicted. So the view must be stable.
             if !self.is_settled() {
-                return DepartureVerdict::Undecided;
+                return DepartureVerdict::ClusterChanging;
             }
         }
         let (mut failing, mut leaving) = (unfit.clone(), self.quorum.resigned().clone());
         let staying = || self.integration.members().map(|member| &member.name).filter(|name| !leaving.contains(*name));
-        let matters = staying().any(|member| member == name) && staying().any(|member| member != name);
-        if !matters || !self.explain_quorum(now, &BTreeSet::new(), &leaving).has_quorum {
+        let affects_others = staying().any(|member| member == name) && staying().any(|member| member != name);
+        if !affects_others || !self.explain_quorum(now, &BTreeSet::new(), &leaving).has_quorum {
             return DepartureVerdict::Harmless;
         }
         if !self.is_settled() || self.quorum.is_changing_voters() {
-            return DepartureVerdict::Undecided;
+            return DepartureVerdict::ClusterChanging;
         }
         match kind {
             DepartureKind::Leave => leaving.insert(name.clone()),
@@ -90,15 +90,16 @@ impl Node {
 
     /// Returns the longest wait of a departure: the time to stop services, plus the time to hand over vote and lead.
     #[must_use]
-    pub fn handover_time(&self) -> Duration {
+    pub fn max_departure_time(&self) -> Duration {
         self.recovery.leave_timeout().unwrap_or_default() + self.quorum.handover_timeout()
     }
 
     /// Starts the departure. The node leaves once nothing depends on it, or the handover has timed out.
     pub(super) fn on_leave(&mut self, now: Now, out: &mut Vec<Effect>) {
         if self.departure == Departure::Staying {
-            let (until, limit) = (now.at + self.quorum.handover_timeout(), now.at + self.handover_time());
-            self.departure = Departure::HandingOver { until, limit };
+            let (deadline, max_deadline) =
+                (now.at + self.quorum.handover_timeout(), now.at + self.max_departure_time());
+            self.departure = Departure::HandingOver { deadline, max_deadline };
             self.recovery(now, out, |recovery, out| recovery.on_leave(now.at, out));
             self.quorum_with_reports(|quorum, report_of, out| quorum.resign(now, report_of, out));
         }
@@ -107,24 +108,26 @@ impl Node {
 
     /// Continues the departure when the handover is done or has timed out.
     pub(super) fn advance_departure(&mut self, now: Now) {
-        if let Departure::HandingOver { until, limit } = &mut self.departure
+        if let Departure::HandingOver { deadline, max_deadline } = &mut self.departure
             && self.recovery.leave_timeout().is_some()
         {
-            *until = (now.at + self.quorum.handover_timeout()).min(*limit);
+            *deadline = (now.at + self.quorum.handover_timeout()).min(*max_deadline);
         }
         let report_of = |name: &NodeName| self.integration.report(name).cloned();
         // Without quorum no node can take over the vote, so this node does not wait. A short loss does not count.
-        let is_available = !self.is_unavailable(now);
+        let has_recent_quorum = !self.is_unavailable(now);
         // In a shutdown of the cluster no node remains to take over, so this node may leave at once.
-        let is_free =
-            || self.recovery.shutdown_time().is_some() || self.quorum.can_leave(now, &report_of, is_available);
-        let is_needed = |until: Instant| {
-            is_available && self.quorum.is_vote_needed(now, &report_of) && now.at < until + VOTE_HANDOVER_TIMEOUT
+        let may_leave =
+            || self.recovery.shutdown_time().is_some() || self.quorum.can_leave(now, &report_of, has_recent_quorum);
+        let must_keep_vote = |deadline: Instant| {
+            has_recent_quorum
+                && self.quorum.is_vote_needed(now, &report_of)
+                && now.at < deadline + VOTE_HANDOVER_TIMEOUT
         };
-        let is_handed_over = || self.recovery.leave_timeout().is_none() && is_free();
-        let has_timed_out = |until: Instant| until <= now.at && !is_needed(until);
-        if let Departure::HandingOver { until, .. } = self.departure
-            && (is_handed_over() || has_timed_out(until))
+        let is_handed_over = || self.recovery.leave_timeout().is_none() && may_leave();
+        let has_timed_out = |deadline: Instant| deadline <= now.at && !must_keep_vote(deadline);
+        if let Departure::HandingOver { deadline, .. } = self.departure
+            && (is_handed_over() || has_timed_out(deadline))
         {
             self.departure = Departure::Leaving;
             self.channels.gate.leaving = true;

@@ -29,7 +29,7 @@ impl Node {
     /// Does the fencing work of one heartbeat.
     pub(super) fn run_fencing(&mut self, now: Now, out: &mut Vec<Effect>) {
         let (conditions, can_record, mut record) = (self.fencing_conditions(now), self.quorum.can_record(), None);
-        let duties = conditions.duties;
+        let duty_support = conditions.duties;
         let state = &self.recovery.catalog().fencing;
         for peer in self
             .channels
@@ -41,7 +41,7 @@ impl Node {
             self.channel(|channels, out| channels.limit_hold(now.at, &peer, out));
         }
         self.recovery(now, out, |recovery, out| record = recovery.on_conditions(now.at, conditions, can_record, out));
-        let record = match (record, duties) {
+        let record = match (record, duty_support) {
             (None, _) | (_, DutySupport::None) => return,
             (Some(_), DutySupport::OnDemand) => ChangeKind::Features(Features::FENCING),
             (Some(record), DutySupport::InUse) => record,
@@ -95,8 +95,8 @@ impl Node {
             return DutySupport::None;
         }
         // An absent voter may run an earlier release and could not return, so the feature waits for all voters.
-        let is_possible = self.absent_voters(now).is_empty()
+        let can_enable = self.absent_voters(now).is_empty()
             && self.member_features().iter().all(|(_, features)| features.contains(Features::FENCING));
-        if is_possible { DutySupport::OnDemand } else { DutySupport::None }
+        if can_enable { DutySupport::OnDemand } else { DutySupport::None }
     }
 }

@@ -93,7 +93,7 @@ impl Node {
             }
             Q::Arm { at } => out.push(Effect::Arm { timer: Timer::Quorum, at }),
             Q::Serve { from, number, body } => out.push(Effect::Serve { from, number, body }),
-            Q::Response { ticket, result } => out.push(Effect::Response { ticket, result }),
+            Q::Response { caller_id, result } => out.push(Effect::Response { caller_id, result }),
         }
     }
 
@@ -135,9 +135,9 @@ impl Node {
                 self.propagate_grant(now, out);
             }
             self.sync_lease(now);
-            let is_over = self.granted.is_none();
+            let has_lost_quorum = self.granted.is_none();
             self.recovery(now, out, |recovery, out| {
-                if is_over { recovery.on_right_expired(now.at, out) } else { recovery.on_timer(now.at, out) }
+                if has_lost_quorum { recovery.on_right_expired(now.at, out) } else { recovery.on_timer(now.at, out) }
             });
             self.drain_effects(now, out);
         }

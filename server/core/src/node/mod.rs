@@ -81,7 +81,7 @@ pub struct Node {
     departure: Departure,
     readiness_state: ReadinessState,
     pending: VecDeque<LayerEffect>,
-    changed: BTreeSet<NodeName>,
+    changed_nodes: BTreeSet<NodeName>,
     /// Commands that wait for a durable write: the request id, and the number of the write.
     pending_replies: Vec<(u64, u64)>,
     /// Recovery knows all changes of locks and other names up to the start of this epoch.
@@ -148,7 +148,7 @@ impl Node {
             departure: Departure::Staying,
             readiness_state: ReadinessState::default(),
             pending: VecDeque::new(),
-            changed: BTreeSet::new(),
+            changed_nodes: BTreeSet::new(),
             pending_replies: Vec::new(),
             names_epoch: Epoch::default(),
             network_monitor: NetworkMonitor::default(),
@@ -210,7 +210,7 @@ impl Node {
                 out.push(Effect::Arm { timer: Timer::Heartbeat, at: now.at + self.settings.heartbeat });
                 let future_voters = self.quorum.future_voters();
                 self.quorum.set_log_replicated(
-                    future_voters.is_some_and(|future_voters| self.coordination.is_held_by(&future_voters)),
+                    future_voters.is_some_and(|future_voters| self.coordination.is_acked_by(&future_voters)),
                 );
                 // Quorum runs before the channels: lease updates are sent as heartbeats, which then need not be sent
                 // again.
@@ -259,7 +259,7 @@ impl Node {
     fn on_persisted(&mut self, now: Now, number: u64, out: &mut Vec<Effect>) {
         self.durable_write = self.durable_write.max(number);
         let done = self.pending_replies.extract_if(.., |(_, write)| *write <= self.durable_write);
-        out.extend(done.map(|(ticket, _)| reply(ticket, Outcome::Done)));
+        out.extend(done.map(|(caller_id, _)| reply(caller_id, Outcome::Done)));
         self.integration(|integration, out| integration.on_persisted(now, number, out));
     }
 
@@ -273,14 +273,14 @@ impl Node {
     fn on_command(&mut self, now: Now, command: Command, out: &mut Vec<Effect>) {
         match command {
             Command::Leave => self.on_leave(now, out),
-            Command::Refound { ticket } => {
+            Command::Refound { caller_id } => {
                 let result = self.quorum(|quorum, out| quorum.refound(now, out));
-                out.push(reply(ticket, result.map_or_else(Outcome::NotRefounded, Outcome::Refounded)));
+                out.push(reply(caller_id, result.map_or_else(Outcome::NotRefounded, Outcome::Refounded)));
             }
-            Command::Coordinate { ticket, request, wait_for } => {
-                self.coordination(|coordination, out| coordination.submit(now.at, ticket, request, wait_for, out));
+            Command::Coordinate { caller_id, request, wait_for } => {
+                self.coordination(|coordination, out| coordination.submit(now.at, caller_id, request, wait_for, out));
             }
-            Command::Cancel { ticket } => self.coordination.forget_request(ticket),
+            Command::Cancel { caller_id } => self.coordination.forget_request(caller_id),
             Command::Register { id, spec } => self.on_register(now, id, spec, out),
             Command::Acknowledge { id, epoch, phase } => {
                 self.recovery(now, out, |recovery, out| recovery.on_participant_done(now.at, id, epoch, phase, out));
@@ -288,32 +288,40 @@ impl Node {
             Command::Unregister { id } => {
                 self.recovery(now, out, |recovery, out| recovery.on_participant_leave(now.at, id, out))
             }
-            Command::Direct { ticket, directive } => self.direct(now, ticket, directive, out),
+            Command::Direct { caller_id, directive } => self.direct(now, caller_id, directive, out),
             Command::Fencing(fact) => {
                 self.recovery(now, out, |recovery, out| recovery.on_fence_event(now.at, fact, out))
             }
             Command::Tickets(rights) => self.recovery.on_ticket_rights(rights),
             Command::Site(state) => self.recovery(now, out, |recovery, out| recovery.on_site_state(now.at, state, out)),
-            Command::SendRequest { ticket, to, body } => {
-                self.quorum(|quorum, out| quorum.send_request(ticket, to, body, out))
+            Command::SendRequest { caller_id, to, body } => {
+                self.quorum(|quorum, out| quorum.send_request(caller_id, to, body, out))
             }
             Command::SendResponse { to, number, body } => {
                 self.quorum(|quorum, out| quorum.send_response(to, number, body, out))
             }
-            Command::Evict { name, reason, ticket } if name != self.settings.identity.name => {
-                self.evict(now, &name, true, reason, ticket, out);
+            Command::Evict { name, reason, caller_id } if name != self.settings.identity.name => {
+                self.evict(now, &name, true, reason, caller_id, out);
             }
-            Command::Evict { ticket, .. } => out.push(reply(ticket, Outcome::SelfEviction)),
-            Command::Readmit { name, ticket } => self.evict(now, &name, false, String::new(), ticket, out),
+            Command::Evict { caller_id, .. } => out.push(reply(caller_id, Outcome::SelfEviction)),
+            Command::Readmit { name, caller_id } => self.evict(now, &name, false, String::new(), caller_id, out),
         }
     }
 
-    fn evict(&mut self, now: Now, name: &NodeName, evicted: bool, reason: String, ticket: u64, out: &mut Vec<Effect>) {
+    fn evict(
+        &mut self,
+        now: Now,
+        name: &NodeName,
+        evicted: bool,
+        reason: String,
+        caller_id: u64,
+        out: &mut Vec<Effect>,
+    ) {
         let mut effects = Vec::new();
         match self.integration.evict(now, name, evicted, reason, &mut effects) {
-            Ok(write) => self.pending_replies.push((ticket, write)),
-            Err(integration::EvictionError::WrongState) => out.push(reply(ticket, Outcome::WrongState)),
-            Err(integration::EvictionError::TooMany) => out.push(reply(ticket, Outcome::TooMany)),
+            Ok(write) => self.pending_replies.push((caller_id, write)),
+            Err(integration::EvictionError::WrongState) => out.push(reply(caller_id, Outcome::WrongState)),
+            Err(integration::EvictionError::TooMany) => out.push(reply(caller_id, Outcome::TooMany)),
         }
         self.pending.extend(effects.into_iter().map(LayerEffect::Integration));
     }
@@ -329,7 +337,7 @@ impl Node {
                 LayerEffect::Coordination(effect) => self.on_coordination_effect(now, effect, out),
             }
         }
-        let changed = core::mem::take(&mut self.changed);
+        let changed = core::mem::take(&mut self.changed_nodes);
         out.extend(changed.into_iter().map(|name| Effect::Publish(Publication::NodeChanged { name })));
     }
 
@@ -358,7 +366,7 @@ impl Node {
             channel::Effect::Close { conn } => out.push(Effect::Close { conn }),
             channel::Effect::Greeted { hello, dialled } => {
                 self.discovery.on_hello(&hello, dialled);
-                self.changed.insert(hello.identity.name.clone());
+                self.changed_nodes.insert(hello.identity.name.clone());
                 self.update_targets(now.at);
             }
             channel::Effect::OwnAddress { address } => {
@@ -477,7 +485,7 @@ impl Node {
                 }
             }
             link::Effect::Changed { peer } => {
-                self.changed.insert(peer);
+                self.changed_nodes.insert(peer);
             }
         }
     }
@@ -526,7 +534,7 @@ impl Node {
                 out.push(Effect::Publish(Publication::Stable { id, install }));
             }
             I::Changed { name } => {
-                self.changed.insert(name);
+                self.changed_nodes.insert(name);
             }
             I::MapChanged { members } => out.push(Effect::Log(LogEvent::MapChanged { members })),
             I::Aborted { id, reason } => out.push(Effect::Log(LogEvent::TransitionGivenUp { id, why: reason })),
@@ -559,11 +567,11 @@ impl Node {
                 let addresses = endpoints.iter().map(|(_, address)| address.clone()).collect();
                 self.discovery.on_lost(name.clone(), addresses, link.is_some());
             }
-            self.changed.insert(name.clone());
+            self.changed_nodes.insert(name.clone());
         }
         for member in &view.members {
             self.discovery.stop_searching(&member.identity.name);
-            self.changed.insert(member.identity.name.clone());
+            self.changed_nodes.insert(member.identity.name.clone());
         }
         self.update_targets(now);
     }
@@ -598,6 +606,6 @@ fn describe_path(id: &ChannelId, network: Option<&Network>) -> String {
     }
 }
 
-fn reply(ticket: u64, outcome: Outcome) -> Effect {
-    Effect::Reply { ticket, outcome }
+fn reply(caller_id: u64, outcome: Outcome) -> Effect {
+    Effect::Reply { caller_id, outcome }
 }

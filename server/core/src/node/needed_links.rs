@@ -78,7 +78,7 @@ impl Node {
         self.links.on_unreachable(owner, network, loss);
         let losses = self.links.get(owner).map(link::Link::losses).unwrap_or_default();
         self.integration.on_unreachable(&identity, losses);
-        self.changed.insert(owner.clone());
+        self.changed_nodes.insert(owner.clone());
     }
 
     /// Updates the addresses to dial: those of needed links, and addresses from discovery at which no known node
@@ -86,14 +86,14 @@ impl Node {
     /// the name of the node that is expected there; none if that is unknown.
     pub(super) fn update_targets(&mut self, now: Instant) {
         let (view, _) = self.integration.view();
-        let reported = |name: &NodeName| view.is_some() && self.integration.report(name).is_some();
+        let has_reported = |name: &NodeName| view.is_some() && self.integration.report(name).is_some();
         // In a cluster of clusters a node may resume with a stored view, so it knows a member only after its report.
-        let is_identified = |name: &NodeName| self.settings.seat.is_none() || reported(name);
+        let is_identified = |name: &NodeName| self.settings.seat.is_none() || has_reported(name);
         let in_view = |name: &NodeName| view.is_some_and(|view| view.member(name).is_some()) && is_identified(name);
-        let known = |name: &NodeName| in_view(name) || reported(name) || self.integration.is_connected(name);
-        let mut targets = self.discovery.targets(known);
+        let is_known = |name: &NodeName| in_view(name) || has_reported(name) || self.integration.is_connected(name);
+        let mut targets = self.discovery.targets(is_known);
         if targets.values().any(Option::is_none) {
-            let reports = self.integration.reports().filter(|report| known(&report.origin.name));
+            let reports = self.integration.reports().filter(|report| is_known(&report.origin.name));
             let reported_addresses: BTreeSet<&Address> =
                 reports.flat_map(|report| &report.endpoints).map(|(_, address)| address).collect();
             targets.retain(|address, owner| owner.is_some() || !reported_addresses.contains(address));

@@ -9,15 +9,15 @@ use crate::{
     coordination::WaitUntil,
     quorum::majority,
     recovery::{
-        self, Directive, ENDING_TICKETS_PREFIX, ForecastInput, ParticipantCall, ParticipantSpec, PlacementHost,
-        Recovery, Shift, SiteSurvey, TICKETS_PREFIX, Tickets,
+        self, Directive, ENDING_TICKETS_PREFIX, ForecastScenario, ParticipantCall, ParticipantSpec, PlacementHost,
+        PlannedChange, Recovery, SiteSurvey, TICKETS_PREFIX, Tickets,
     },
     types::{Candidacy, Epoch, Identity, Instant, Networks, Now, Path, ServiceName},
     wire::{Payload, Phase, SiteState},
 };
 
 /// Marks the ids of the requests that recovery makes to coordination, so that their replies return to recovery.
-pub(super) const OWN_TICKET_BIT: u64 = 1 << 63;
+pub(super) const RECOVERY_REQUEST_BIT: u64 = 1 << 63;
 
 impl Node {
     /// Executes decisions of recovery at once, before any other waiting step. A transition in between would make them
@@ -44,10 +44,10 @@ impl Node {
             R::Send { peer, message } => self.link(|links, out| {
                 links.send(now.at, &peer, Payload::Recovery(message), out);
             }),
-            R::Request { request_id: ticket, request, until_end: to_the_end } => {
-                let wait_for = if to_the_end { WaitUntil::Lost } else { WaitUntil::Answer };
+            R::Request { request_id: caller_id, request, until_end } => {
+                let wait_for = if until_end { WaitUntil::Lost } else { WaitUntil::Answer };
                 self.coordination(|coordination, out| {
-                    coordination.submit(now.at, OWN_TICKET_BIT | ticket, request, wait_for, out);
+                    coordination.submit(now.at, RECOVERY_REQUEST_BIT | caller_id, request, wait_for, out);
                 });
             }
             R::Order(order) => out.push(Effect::Process(order)),
@@ -125,18 +125,18 @@ impl Node {
     pub(super) fn sync_reserved(&mut self) {
         let state = self.coordination.state();
         let name = |path: &Path| state.and_then(|(state, _)| state.name(path.as_str()));
-        self.recovery.mark_reserved(|path| name(path).is_some_and(|name| name.delayed.is_some()));
+        self.recovery.mark_reserved(|path| name(path).is_some_and(|name| name.reservation.is_some()));
     }
 
     /// The members of the view, as services are placed on them.
     pub(super) fn placement_hosts(&self) -> Vec<PlacementHost> {
         let host = |Identity { name, .. }: &Identity| {
             let profile = self.profile_of(name).cloned().unwrap_or_default();
-            let runs = profile.candidacy != Candidacy::Witness;
+            let runs_services = profile.candidacy != Candidacy::Witness;
             PlacementHost {
                 name: name.clone(),
                 labels: profile.labels.clone(),
-                runs_services: runs,
+                runs_services,
                 leaving: false,
                 networks: Networks::new(),
             }
@@ -155,23 +155,23 @@ impl Node {
         });
     }
 
-    pub(super) fn direct(&mut self, now: Now, ticket: u64, directive: Directive, out: &mut Vec<Effect>) {
+    pub(super) fn direct(&mut self, now: Now, caller_id: u64, directive: Directive, out: &mut Vec<Effect>) {
         let mut outcome = Ok(());
         self.recovery(now, out, |recovery, out| outcome = recovery.execute(now.at, directive, out));
-        out.push(Effect::DirectiveResult { ticket, outcome });
+        out.push(Effect::DirectiveResult { caller_id, outcome });
     }
 
     /// Returns the instances that would move, restart or stop, also for lack of quorum (U9); none unless this node leads.
     #[must_use]
-    pub fn forecast(&self, now: Now, question: &ForecastInput) -> Option<Vec<Shift>> {
+    pub fn forecast(&self, now: Now, scenario: &ForecastScenario) -> Option<Vec<PlannedChange>> {
         let (voters, view) = (self.quorum_status(now).voters, self.channels.gate.view.as_ref()?);
         let present =
             voters.iter().filter(|voter| view.member(&voter.name).is_some_and(|member| member.identity.id == voter.id));
-        let remaining = present.filter(|voter| !question.gone.contains(&voter.name)).count();
-        if question.gone.is_empty() || remaining >= majority(voters.len()) {
-            return self.recovery.forecast(question);
+        let remaining = present.filter(|voter| !scenario.gone.contains(&voter.name)).count();
+        if scenario.gone.is_empty() || remaining >= majority(voters.len()) {
+            return self.recovery.forecast(scenario);
         }
-        self.recovery.without_quorum(question, &alloc::format!("no quorum with {remaining} of {} voters", voters.len()))
+        self.recovery.without_quorum(scenario, &alloc::format!("no quorum with {remaining} of {} voters", voters.len()))
     }
 
     /// Returns the recovery layer. It knows the services and programs of this node, and of all nodes if this node

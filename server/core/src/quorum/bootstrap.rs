@@ -107,7 +107,7 @@ impl Quorum {
 
     fn announce_bootstrap(&self, cluster: ClusterUid, voters: &[Voter], recipients: &[Voter], out: Out<'_>) {
         for voter in recipients.iter().filter(|voter| self.name_of(&voter.id).is_some()) {
-            out.push(send(&voter.name, QuorumMessage::Found { cluster, voters: voters.to_vec() }));
+            out.push(send(&voter.name, QuorumMessage::Bootstrap { cluster, voters: voters.to_vec() }));
         }
     }
 
@@ -120,8 +120,8 @@ impl Quorum {
             return;
         }
         let is_chosen = voters.iter().any(|voter| voter.id == self.me.id);
-        let is_free = self.state.cluster.is_none_or(|known| known == cluster);
-        if is_chosen && (is_free || self.state.is_voter(&self.me.id)) {
+        let has_no_other_log = self.state.cluster.is_none_or(|known| known == cluster);
+        if is_chosen && (has_no_other_log || self.state.is_voter(&self.me.id)) {
             out.push(Effect::Consensus(Order::Bootstrap { cluster, voters }));
         } else if !is_chosen && self.state.cluster.is_none() {
             out.push(Effect::Consensus(Order::Join { cluster }));
@@ -168,9 +168,11 @@ impl Quorum {
     /// deleted.
     pub(super) fn on_refounded(&mut self, now: Now, sender: &Identity, from: ClusterUid, to: ClusterUid, out: Out<'_>) {
         // Of two clusters that members announce at the same time, the one with the lower uid wins.
-        let known = self.refounding.as_ref().filter(|next| !next.founder).map(|next| next.to).or(self.cluster);
-        let wins =
-            known.is_some_and(|known| known == from || known.supersedes(from) && !known.supersedes(to) && to < known);
+        let known_cluster = self.refounding.as_ref().filter(|next| !next.founder).map(|next| next.to).or(self.cluster);
+        let wins = known_cluster.is_some_and(|known_cluster| {
+            known_cluster == from
+                || known_cluster.supersedes(from) && !known_cluster.supersedes(to) && to < known_cluster
+        });
         // A cluster that has quorum again may have confirmed changes that the sender lacks, so its nodes do not follow.
         let has_recovered = self.cluster == Some(from) && self.granted(now).is_some();
         if wins && !has_recovered && self.is_member(sender) {
@@ -195,7 +197,7 @@ impl Quorum {
 
     /// Discards the leases and votes of the old cluster.
     fn discard_leases(&mut self) {
-        self.bid = None;
+        self.grant_attempt = None;
         self.switch = None;
         self.end_own_grant();
         self.known_voters = KnownVoters::default();

@@ -62,7 +62,7 @@ pub enum Effect {
     /// A request was answered, or will not be.
     Response {
         /// The id under which the caller sent the request.
-        ticket: u64,
+        caller_id: u64,
         /// The answer.
         result: Result<Vec<u8>, DeliveryError>,
     },

@@ -79,9 +79,10 @@ impl Election {
     /// Whether the lead is being handed over. If no member can take it, a departing leader continues, since its vote
     /// can only be handed over under a grant of the present view.
     pub fn is_handing_over(&self, now: Now, view: &ViewRecord, me: &Identity) -> bool {
-        let waits = |(to, until): &(NodeName, Instant)| *until > now.at && view.member(to).is_some();
-        let yields = view.id.controller != me.name || self.resigned.contains(&me.name) || self.handover.is_some();
-        yields && self.handover.as_ref().is_none_or(waits)
+        let is_pending = |(to, until): &(NodeName, Instant)| *until > now.at && view.member(to).is_some();
+        let should_hand_over =
+            view.id.controller != me.name || self.resigned.contains(&me.name) || self.handover.is_some();
+        should_hand_over && self.handover.as_ref().is_none_or(is_pending)
     }
 }
 
@@ -93,8 +94,9 @@ impl Quorum {
     /// The voters of the view in the order in which they are to lead. In a site, those that can hold its seat come first.
     fn leader_order(&self, report_of: ReportOf<'_>) -> Vec<&Identity> {
         // A former voter's own log may still list it as a voter, so use the newest known voters.
-        let votes = |identity: &&Identity| self.known_voters.contains(identity.id);
-        let members = self.view.iter().flat_map(|view| &view.members).map(|member| &member.identity).filter(votes);
+        let is_known_voter = |identity: &&Identity| self.known_voters.contains(identity.id);
+        let members =
+            self.view.iter().flat_map(|view| &view.members).map(|member| &member.identity).filter(is_known_voter);
         let mut order: Vec<&Identity> = members.collect();
         let has_seat = order.iter().any(|identity| matches!(seat_of(identity, report_of), SeatAbility::Able(_)));
         let sort_key = |identity: &&Identity| {
@@ -129,16 +131,16 @@ impl Quorum {
         let is_timed_out = !has_grant && now.at.since(stable) > self.heartbeat * LEADER_TIMEOUT_BEATS;
         let is_present = |id: &NodeId| order.iter().any(|identity| identity.id == *id);
         let can_win = !self.leaving && has_majority(&self.state.configs(), is_present) && self.may_elect(report_of);
-        let leads = leader.is_some_and(|leader| self.election.still_leads(self.state.term, &leader));
-        if leads && !is_timed_out {
+        let has_live_leader = leader.is_some_and(|leader| self.election.still_leads(self.state.term, &leader));
+        if has_live_leader && !is_timed_out {
             (self.election.leaderless_since, self.election.next_campaign) = (None, None);
             return;
         }
         let leaderless_since = *self.election.leaderless_since.get_or_insert(now.at);
         let Some(position) = position.filter(|_| can_win) else { return };
         let (next_campaign, backoff) = self.election.next_campaign.unwrap_or((now.at, self.heartbeat));
-        let is_expected = self.election.has_led(self.state.term, &self.me) && !self.is_resigned();
-        let wait = if is_expected { Duration::ZERO } else { self.heartbeat * STAGGER_BEATS * position as u32 };
+        let was_leader = self.election.has_led(self.state.term, &self.me) && !self.is_resigned();
+        let wait = if was_leader { Duration::ZERO } else { self.heartbeat * STAGGER_BEATS * position as u32 };
         if now.at.since(leaderless_since) >= wait && next_campaign <= now.at {
             // An attempt ends those under way, of this node and of others. On a busy machine one attempt takes longer
             // than a heartbeat, so the pauses grow, and the first choice has the shortest.
@@ -177,7 +179,7 @@ impl Quorum {
     pub fn resign(&mut self, now: Now, report_of: ReportOf<'_>, out: Out<'_>) {
         self.election.on_resigned(&self.me.name.clone());
         self.announce_resignation(out);
-        self.bid = None;
+        self.grant_attempt = None;
         self.election.handover = None;
         self.elect(now, report_of, out);
         self.reconcile(now, out);
@@ -186,18 +188,19 @@ impl Quorum {
     /// Whether nothing depends on this node any more: it does not lead, no other node must take over its vote, and no
     /// lease needs the vote.
     #[must_use]
-    pub fn can_leave(&self, now: Now, report_of: ReportOf<'_>, is_available: bool) -> bool {
-        let votes = is_available && self.awaits_voters(now, report_of) || self.supports_old_leases(now);
-        !self.state.leading && self.own_grant.is_none() && !votes
+    pub fn can_leave(&self, now: Now, report_of: ReportOf<'_>, has_recent_quorum: bool) -> bool {
+        let must_keep_voting =
+            has_recent_quorum && self.awaits_voter_change(now, report_of) || self.supports_old_leases(now);
+        !self.state.leading && self.own_grant.is_none() && !must_keep_voting
     }
 
     /// Whether quorum would end if this node left now, but not if it waited for the new voters.
     #[must_use]
     pub fn is_vote_needed(&self, now: Now, report_of: ReportOf<'_>) -> bool {
         let others: BTreeSet<NodeId> = self.other_members().map(|peer| peer.id).collect();
-        let waits =
-            self.awaits_voters(now, report_of) && !has_majority(&self.state.configs(), |id| others.contains(id));
-        waits || self.supports_old_leases(now)
+        let needs_replacement =
+            self.awaits_voter_change(now, report_of) && !has_majority(&self.state.configs(), |id| others.contains(id));
+        needs_replacement || self.supports_old_leases(now)
     }
 
     /// Whether leases would end without this node although it is no longer a voter. Leases also need the old voters
@@ -209,7 +212,7 @@ impl Quorum {
     }
 
     /// Whether this node votes, and the other members are about to change the voters.
-    fn awaits_voters(&self, now: Now, report_of: ReportOf<'_>) -> bool {
+    fn awaits_voter_change(&self, now: Now, report_of: ReportOf<'_>) -> bool {
         if self.view.is_none() || !self.known_voters.contains(self.me.id) {
             return false;
         }

@@ -101,7 +101,7 @@ pub fn next_voters(
     absence: impl Fn(&Voter) -> Absence,
 ) -> Vec<Voter> {
     let mut spare = candidates.iter().filter(|candidate| !current.contains(&candidate.voter)).count();
-    let mut stays = |voter: &&Voter| {
+    let mut keeps_place = |voter: &&Voter| {
         let has_same_name = candidates.iter().any(|candidate| candidate.voter.name == voter.name);
         let absence = absence(voter);
         let is_replaced = spare > 0 && (has_same_name || matches!(absence, Absence::Lost | Absence::Left));
@@ -111,7 +111,7 @@ pub fn next_voters(
         !is_removed
     };
     let is_present = |voter: &&Voter| candidates.iter().any(|candidate| candidate.voter == **voter);
-    let absent = current.iter().filter(|voter| !is_present(voter)).filter(|voter| stays(voter));
+    let absent = current.iter().filter(|voter| !is_present(voter)).filter(|voter| keeps_place(voter));
     let retained: Vec<Candidate> =
         absent.map(|voter| Candidate { voter: voter.clone(), witness: false, zone: None }).collect();
     choose_voters(current, candidates, max_voters, &retained)
@@ -367,19 +367,19 @@ impl Quorum {
                 out.push(send(&voter.name, QuorumMessage::Support { epoch }));
             }
         }
-        let next: Configs = vec![change.voters.iter().map(|voter| voter.id).collect()];
+        let future_set: Configs = vec![change.voters.iter().map(|voter| voter.id).collect()];
         // Restart the change before the new voters' votes expire, so that no node loses quorum if some of them fail. A
         // silent new voter would leave the cluster with less tolerance for failures than before.
-        let soon = now.at + self.lease / 3;
-        let is_silent = |id: &NodeId| until(id) <= soon;
-        if majority_value(&next, until) <= soon || change.supporters.iter().any(is_silent) {
+        let expiry_margin = now.at + self.lease / 3;
+        let is_silent = |id: &NodeId| until(id) <= expiry_margin;
+        if majority_value(&future_set, until) <= expiry_margin || change.supporters.iter().any(is_silent) {
             self.electorate.change = Some(VoterChange::new(change.voters));
             return;
         }
-        let new = || change.voters.iter().map(|voter| voter.id).filter(|id| !self.state.is_voter(id));
+        let added_voters = || change.voters.iter().map(|voter| voter.id).filter(|id| !self.state.is_voter(id));
         // In a large cluster, some new voters send heartbeats slowly until leases depend on them, so wait longer.
-        let beats = if new().any(|id| is_silent(&id)) { SILENT_SUPPORT_BEATS } else { SUPPORT_BEATS };
-        let supporters = new().filter(|id| !is_silent(id)).chain(change.supporters.iter().copied()).collect();
+        let beats = if added_voters().any(|id| is_silent(&id)) { SILENT_SUPPORT_BEATS } else { SUPPORT_BEATS };
+        let supporters = added_voters().filter(|id| !is_silent(id)).chain(change.supporters.iter().copied()).collect();
         let supported = change.supported_since.unwrap_or(now.at);
         // After this time the other members have heard from the new voters too.
         let joint = change.joint || now.at.since(supported) >= self.heartbeat * beats;
@@ -387,8 +387,9 @@ impl Quorum {
         self.electorate.change = Some(change.clone());
         self.update_voter_sets();
         let Some(voter_sets) = self.votes.voter_sets(epoch).filter(|_| joint) else { return };
-        let knows = |id: &NodeId| own_vote == Some(*id) || self.votes.has_voted_with(id, epoch, voter_sets.number);
-        let since = has_majority(&voter_sets.sets, knows).then(|| change.joint_since.unwrap_or(now.at));
+        let uses_joint_sets =
+            |id: &NodeId| own_vote == Some(*id) || self.votes.has_voted_with(id, epoch, voter_sets.number);
+        let since = has_majority(&voter_sets.sets, uses_joint_sets).then(|| change.joint_since.unwrap_or(now.at));
         let mut change = VoterChange { joint_since: since, ..change };
         if since.is_some_and(|since| now.at.since(since) > self.max_vote_time) && self.is_log_replicated {
             let (number, voters) = (self.next_number(), change.voters.clone());
@@ -432,8 +433,8 @@ impl Quorum {
     pub(super) fn drop_old_voter_set(&mut self) {
         let Some(epoch) = self.right.grant().map(|grant| grant.epoch) else { return };
         let index = self.state.voters_index;
-        let may_be_over = |known: &&Arc<VoterSets>| known.sets.len() == 2 && known.index < index;
-        let Some(known) = self.votes.voter_sets(epoch).filter(may_be_over) else { return };
+        let predates_log_change = |known: &&Arc<VoterSets>| known.sets.len() == 2 && known.index < index;
+        let Some(known) = self.votes.voter_sets(epoch).filter(predates_log_change) else { return };
         let sets = self.state.configs();
         if sets.len() == 1 && known.sets.contains(&sets[0]) {
             let number = known.number.div_ceil(2) * 2 + 1;

@@ -77,8 +77,8 @@ struct LeasePoll {
 impl LeasePoll {
     /// Whether all members answer while no node outside can act, or a member has had enough time to answer.
     fn is_complete(&self, now: Instant, timeout: Duration) -> bool {
-        let all = self.missing.is_empty() && self.outside_until <= self.last_response;
-        all || self.outside_until <= now && !self.missing.is_empty() && now.since(self.since) > timeout
+        let all_answered = self.missing.is_empty() && self.outside_until <= self.last_response;
+        all_answered || self.outside_until <= now && !self.missing.is_empty() && now.since(self.since) > timeout
     }
 }
 
@@ -125,7 +125,7 @@ impl Quorum {
     pub(super) fn seek_grant(&mut self, now: Now, out: Out<'_>) {
         let Some(view) = self.stable_since.and_then(|_| self.view.clone()).filter(|_| !self.leaving) else { return };
         if !self.state.leading {
-            self.bid = None;
+            self.grant_attempt = None;
             return;
         }
         let is_current = |own: &OwnGrant| own.grant.view == view.id && !own.is_outdated;
@@ -135,7 +135,7 @@ impl Quorum {
         if view.members.len() < self.regrouping.0 && now.at < self.regrouping.1 {
             return;
         }
-        match self.bid.take().filter(|attempt| attempt.view == view.id) {
+        match self.grant_attempt.take().filter(|attempt| attempt.view == view.id) {
             Some(attempt) => self.advance_attempt(now, &view, attempt, out),
             None => self.propose_grant(now, &view, out),
         }
@@ -149,7 +149,7 @@ impl Quorum {
             }
             Stage::Polling(poll) if poll.is_complete(now.at, self.heartbeat * POLL_TIMEOUT_BEATS) => {
                 let grant = Grant { epoch: poll.epoch, view: view.id.clone(), primary: self.me.clone() };
-                self.bid = Some(GrantAttempt { stage: Stage::Switching(poll.epoch, now.at), ..attempt });
+                self.grant_attempt = Some(GrantAttempt { stage: Stage::Switching(poll.epoch, now.at), ..attempt });
                 let sets = self.electorate.configs(&self.state);
                 let voter_sets = Arc::new(VoterSets { number: 1, index: self.state.voters_index, sets });
                 self.begin_switch(now, grant, view.clone(), voter_sets, out);
@@ -159,14 +159,14 @@ impl Quorum {
                 let epoch = poll.epoch;
                 self.start_poll(now, view, epoch, out);
             }
-            _ => self.bid = Some(attempt),
+            _ => self.grant_attempt = Some(attempt),
         }
     }
 
     fn propose_grant(&mut self, now: Now, view: &Arc<ViewRecord>, out: Out<'_>) {
         let number = self.next_number();
         let views: Vec<_> = self.unrecorded_views.values().cloned().collect();
-        self.bid = Some(GrantAttempt { view: view.id.clone(), stage: Stage::Recording(number) });
+        self.grant_attempt = Some(GrantAttempt { view: view.id.clone(), stage: Stage::Recording(number) });
         self.recorded.on_proposal(number, view);
         let kind = ChangeKind::Grant { view: view.id.clone(), primary: self.me.clone(), views };
         let change = Change { wall: now.wall, kind };
@@ -180,7 +180,7 @@ impl Quorum {
             return;
         }
         let Some(attempt) =
-            self.bid.as_mut().filter(|attempt| matches!(attempt.stage, Stage::Recording(n) if n == number))
+            self.grant_attempt.as_mut().filter(|attempt| matches!(attempt.stage, Stage::Recording(n) if n == number))
         else {
             return;
         };
@@ -197,21 +197,21 @@ impl Quorum {
     /// Asks all members how long nodes outside the view may act on their leases and votes.
     fn start_poll(&mut self, now: Now, view: &Arc<ViewRecord>, epoch: Epoch, out: Out<'_>) {
         let missing: BTreeSet<NodeName> = self.other_members().map(|peer| peer.name.clone()).collect();
-        out.extend(missing.iter().map(|name| send(name, QuorumMessage::Account { view: view.id.clone() })));
+        out.extend(missing.iter().map(|name| send(name, QuorumMessage::GetLeaseTime { view: view.id.clone() })));
         let until = now.at + self.right.issued(now.at, view, &self.departed).outside;
         let poll = LeasePoll { epoch, since: now.at, missing, last_response: now.at, outside_until: until };
-        self.bid = Some(GrantAttempt { view: view.id.clone(), stage: Stage::Polling(poll) });
+        self.grant_attempt = Some(GrantAttempt { view: view.id.clone(), stage: Stage::Polling(poll) });
     }
 
     pub(super) fn on_poll_request(&mut self, now: Now, from: &NodeName, view: ViewId, out: Out<'_>) {
         if let Some(known) = self.view.as_ref().filter(|known| known.id == view) {
             let remaining = self.right.issued(now.at, known, &self.departed).outside;
-            out.push(send(from, QuorumMessage::Accounted { view, left: remaining }));
+            out.push(send(from, QuorumMessage::LeaseTime { view, left: remaining }));
         }
     }
 
     pub(super) fn on_poll_response(&mut self, now: Now, from: &NodeName, view: &ViewId, remaining: Duration) {
-        if let Some(GrantAttempt { view: known, stage: Stage::Polling(poll) }) = &mut self.bid
+        if let Some(GrantAttempt { view: known, stage: Stage::Polling(poll) }) = &mut self.grant_attempt
             && known == view
             && poll.missing.remove(from)
         {
@@ -223,14 +223,14 @@ impl Quorum {
 
     /// Repeats the request to members without an answer, since it may be lost.
     pub(super) fn resend_poll(&self, out: Out<'_>) {
-        if let Some(GrantAttempt { view, stage: Stage::Polling(poll) }) = &self.bid {
-            out.extend(poll.missing.iter().map(|name| send(name, QuorumMessage::Account { view: view.clone() })));
+        if let Some(GrantAttempt { view, stage: Stage::Polling(poll) }) = &self.grant_attempt {
+            out.extend(poll.missing.iter().map(|name| send(name, QuorumMessage::GetLeaseTime { view: view.clone() })));
         }
     }
 
     /// Handles a member that no longer acts under grants up to this epoch. This node then needs a higher epoch.
     pub(super) fn on_outdated(&mut self, now: Now, epoch: Epoch) {
-        if let Some(GrantAttempt { stage: stage @ Stage::Switching(..), .. }) = &mut self.bid
+        if let Some(GrantAttempt { stage: stage @ Stage::Switching(..), .. }) = &mut self.grant_attempt
             && matches!(stage, Stage::Switching(own, _) if *own <= epoch)
         {
             *stage = Stage::Backoff(now.at + self.heartbeat);
@@ -242,7 +242,7 @@ impl Quorum {
 
     /// Starts this node's own grant.
     pub(super) fn begin_own_grant(&mut self, grant: Grant, exclusive_since: Instant) {
-        self.bid = None;
+        self.grant_attempt = None;
         // A site's seat that has moved to another machine may continue a grant from before a restore: replace that.
         let is_outdated = grant.epoch < self.rules.least_epoch;
         self.own_grant = Some(OwnGrant { grant, in_force: false, is_outdated, exclusive_since });

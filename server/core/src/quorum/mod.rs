@@ -116,7 +116,7 @@ pub struct Quorum {
     /// The grant that this node was asked to support, although leases do not depend on this node.
     requested_support: Epoch,
     own_grant: Option<OwnGrant>,
-    bid: Option<GrantAttempt>,
+    grant_attempt: Option<GrantAttempt>,
     recorded: RecordedGrants,
     /// The number of members under the last grant (0: none yet), and until when a smaller view waits for them.
     regrouping: (usize, Instant),
@@ -160,7 +160,7 @@ impl Quorum {
             votes: Votes::default(),
             requested_support: Epoch::default(),
             own_grant: None,
-            bid: None,
+            grant_attempt: None,
             recorded: RecordedGrants::default(),
             regrouping: (0, Instant::ZERO),
             switch: None,
@@ -206,7 +206,7 @@ impl Quorum {
         self.record_outage(now);
         self.previous_view = self.view.replace(view.clone());
         self.stable_since = None;
-        self.bid = None;
+        self.grant_attempt = None;
         self.right.on_view(view);
         // The next grant must not depend on voters chosen before this view.
         self.electorate.abandon(now.at);
@@ -242,7 +242,7 @@ impl Quorum {
     pub fn on_leave(&mut self, now: Now, out: Out<'_>) {
         self.leaving = true;
         self.right.leave();
-        self.bid = None;
+        self.grant_attempt = None;
         self.reconcile(now, out);
     }
 
@@ -330,9 +330,9 @@ impl Quorum {
 
     fn on_quorum_message(&mut self, now: Now, from: &Identity, message: QuorumMessage, out: Out<'_>) {
         match message {
-            QuorumMessage::Found { cluster, voters } => self.on_bootstrap(from, cluster, voters, out),
-            QuorumMessage::Account { view } => self.on_poll_request(now, &from.name, view, out),
-            QuorumMessage::Accounted { view, left } => self.on_poll_response(now, &from.name, &view, left),
+            QuorumMessage::Bootstrap { cluster, voters } => self.on_bootstrap(from, cluster, voters, out),
+            QuorumMessage::GetLeaseTime { view } => self.on_poll_request(now, &from.name, view, out),
+            QuorumMessage::LeaseTime { view, left } => self.on_poll_response(now, &from.name, &view, left),
             QuorumMessage::Next { grant, voter_sets, outside, within, over } => {
                 self.on_next(now, from, grant, voter_sets, IssuedLeases { outside, within, expired_for: over }, out);
             }
@@ -533,7 +533,7 @@ impl Quorum {
         let right_end =
             self.right.current(now.at).map(|(_, until)| until).or_else(|| self.right.renewal_deadline(now.at));
         let switch = self.switch.as_ref().and_then(|switch| switch.deadline(now.at));
-        let deadlines = [right_end, self.bid.as_ref().and_then(GrantAttempt::due), switch];
+        let deadlines = [right_end, self.grant_attempt.as_ref().and_then(GrantAttempt::due), switch];
         let Some(at) = deadlines.into_iter().flatten().filter(|at| *at > now.at).min() else { return };
         if self.timer_deadline.is_none_or(|armed| armed > at || armed <= now.at) {
             self.timer_deadline = Some(at);

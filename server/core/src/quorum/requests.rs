@@ -24,14 +24,14 @@ impl Requests {
         if self.pending.get(&number).is_some_and(|(_, to)| to == from)
             && let Some((caller_id, _)) = self.pending.remove(&number)
         {
-            out.push(Effect::Response { ticket: caller_id, result: Ok(body) });
+            out.push(Effect::Response { caller_id, result: Ok(body) });
         }
     }
 
     /// Fails a request because there is no link to its receiver. The request is not retried.
     pub fn on_unsent(&mut self, number: u64, out: Out<'_>) {
         if let Some((caller_id, _)) = self.pending.remove(&number) {
-            out.push(Effect::Response { ticket: caller_id, result: Err(DeliveryError::Unsent) });
+            out.push(Effect::Response { caller_id, result: Err(DeliveryError::Unsent) });
         }
     }
 
@@ -39,7 +39,7 @@ impl Requests {
     pub fn on_link_down(&mut self, peer: &NodeName, out: Out<'_>) {
         let lost = self.pending.values().filter(|(_, to)| to == peer);
         out.extend(
-            lost.map(|(caller_id, _)| Effect::Response { ticket: *caller_id, result: Err(DeliveryError::Lost) }),
+            lost.map(|(caller_id, _)| Effect::Response { caller_id: *caller_id, result: Err(DeliveryError::Lost) }),
         );
         self.pending.retain(|_, (_, to)| to != peer);
     }
@@ -55,7 +55,7 @@ impl Quorum {
                 self.requests.pending.insert(number, (caller_id, peer.clone()));
                 out.push(Effect::Send { peer, payload: Payload::Request { number, body } });
             }
-            None => out.push(Effect::Response { ticket: caller_id, result: Err(DeliveryError::Unsent) }),
+            None => out.push(Effect::Response { caller_id, result: Err(DeliveryError::Unsent) }),
         }
     }
 
@@ -92,9 +92,9 @@ mod tests {
         let mut out = Vec::new();
         requests.on_unsent(7, &mut out);
         requests.on_unsent(7, &mut out);
-        assert_eq!(out, vec![Effect::Response { ticket: 70, result: Err(DeliveryError::Unsent) }]);
+        assert_eq!(out, vec![Effect::Response { caller_id: 70, result: Err(DeliveryError::Unsent) }]);
         out.clear();
         requests.on_link_down(&leader, &mut out);
-        assert_eq!(out, vec![Effect::Response { ticket: 80, result: Err(DeliveryError::Lost) }]);
+        assert_eq!(out, vec![Effect::Response { caller_id: 80, result: Err(DeliveryError::Lost) }]);
     }
 }

@@ -57,8 +57,8 @@ pub struct IssuedLeases {
 
 impl Right {
     /// Handles the start of the node. Leases and votes of its earlier starts may be valid until the given time.
-    pub fn on_start(&mut self, previous_boot: Instant) {
-        self.previous_boot_until = previous_boot;
+    pub fn on_start(&mut self, until: Instant) {
+        self.previous_boot_until = until;
     }
 
     /// The grant, unless this node has stopped acting under it.
@@ -178,8 +178,8 @@ impl Right {
     /// The lease for heartbeats.
     pub fn lease(&self, now: Instant) -> Option<channel::Lease> {
         let (grant, until) = self.current(now)?;
-        let (recipients, hops) = (self.recipients.clone(), self.is_large_cluster());
-        Some(channel::Lease { epoch: grant.epoch, until, recipients, is_forwarded: hops })
+        let (recipients, is_forwarded) = (self.recipients.clone(), self.is_large_cluster());
+        Some(channel::Lease { epoch: grant.epoch, until, recipients, is_forwarded })
     }
 }
 

@@ -60,11 +60,11 @@ impl Switch {
         }
         // Quorum depends on a majority, so it is over when the leases and votes of any majority have expired. A late
         // member delays nothing.
-        let end = |id: &NodeId| {
+        let expiry_of = |id: &NodeId| {
             let member = self.view.members.iter().find(|member| member.identity.id == *id)?;
             self.ready.get(&member.identity.name).map(|(outside, within)| *outside.max(within))
         };
-        majority_expiry(&self.voter_sets.sets, end)
+        majority_expiry(&self.voter_sets.sets, expiry_of)
     }
 
     /// Returns when the switch continues without an event.
@@ -115,9 +115,9 @@ impl Quorum {
 
     fn send_next(&self, now: Now, peer: &NodeName, out: Out<'_>) {
         let Some(switch) = &self.switch else { return };
-        let IssuedLeases { outside, within, expired_for: over } = self.issued_leases(now);
+        let IssuedLeases { outside, within, expired_for } = self.issued_leases(now);
         let (grant, voter_sets) = (switch.grant.clone(), switch.voter_sets.clone());
-        out.push(send(peer, QuorumMessage::Next { grant, voter_sets, outside, within, over }));
+        out.push(send(peer, QuorumMessage::Next { grant, voter_sets, outside, within, over: expired_for }));
     }
 
     /// Repeats `Next` to a peer whose link has come up, since earlier messages may be lost.

@@ -69,8 +69,11 @@ impl Votes {
     /// sets count.
     pub fn others_majority_until(&self, epoch: Epoch) -> Instant {
         let Some(voter_sets) = self.voter_sets(epoch) else { return Instant::ZERO };
-        let knows = |id: &NodeId| self.has_voted_with(id, epoch, voter_sets.number);
-        majority_value(&voter_sets.sets, |id| if knows(id) { self.until(id, epoch, None) } else { Instant::ZERO })
+        let uses_newest_sets = |id: &NodeId| self.has_voted_with(id, epoch, voter_sets.number);
+        majority_value(
+            &voter_sets.sets,
+            |id| if uses_newest_sets(id) { self.until(id, epoch, None) } else { Instant::ZERO },
+        )
     }
 
     /// Returns until when a voter supports this grant: time zero if it does not, and the greatest time if it is `me`.

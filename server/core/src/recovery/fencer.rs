@@ -186,10 +186,10 @@ impl Fencer {
     /// Takes one step towards switching these nodes off. Returns whether the jobs have changed.
     pub fn step(&mut self, input: &Input<'_>, targets: &BTreeSet<NodeName>) -> bool {
         let jobs_before = (self.jobs.last_id, self.jobs.open.len());
-        let mut goals = power_on_goals(input);
-        goals.extend(targets.iter().map(|node| (node.clone(), (false, input.state.usable_levels(node)))));
+        let mut wanted = power_on_attempts(input);
+        wanted.extend(targets.iter().map(|node| (node.clone(), (false, input.state.usable_levels(node)))));
         let mut previous = core::mem::take(&mut self.attempts);
-        for (node, (switches_on, levels)) in goals {
+        for (node, (switches_on, levels)) in wanted {
             let is_unchanged =
                 previous.get(&node).is_some_and(|old| old.switches_on == switches_on && old.levels == levels);
             let mut attempt = is_unchanged.then(|| previous.remove(&node)).flatten().unwrap_or_else(|| {
@@ -253,7 +253,7 @@ impl Fencer {
             FenceResult::On if !attempt.switches_on => "`off` succeeded, but `status` says that the node is on".into(),
             FenceResult::On | FenceResult::Off => {
                 if attempt.steps.is_empty() && !attempt.switches_on {
-                    level.iter().for_each(|device| self.checks.add_suspect(input, device, node));
+                    level.iter().for_each(|device| self.checks.note_reported_off(input, device, node));
                 }
                 attempt.is_done = attempt.steps.is_empty();
                 // The failure of a test stays visible after its device has switched the node on again.
@@ -285,14 +285,14 @@ fn device_left_off(Input { state, members, .. }: &Input<'_>, node: &NodeName) ->
 }
 
 /// Returns the nodes to switch on, each with its `switches_on` (always true) and its level, if that may be used.
-fn power_on_goals(input @ Input { state, .. }: &Input<'_>) -> BTreeMap<NodeName, (bool, Vec<Level>)> {
-    let outlets =
+fn power_on_attempts(input @ Input { state, .. }: &Input<'_>) -> BTreeMap<NodeName, (bool, Vec<Level>)> {
+    let left_off =
         state.power_offs.iter().filter_map(|(_, node)| Some((node, Level::from([device_left_off(input, node)?]))));
     let fenced = state.proofs.iter().filter_map(|(node, record)| match &record.proof {
         Proof::Devices(level) if record.power_on => Some((node, level.clone())),
         _ => None,
     });
-    let goal = |(node, level): (&NodeName, Level)| {
+    let to_attempt = |(node, level): (&NodeName, Level)| {
         // `power_on` applies only to a fenced node. For a running node, an attempt without a proof is undone.
         let is_fenced = state.proofs.get(node).is_some_and(|record| matches!(record.proof, Proof::Devices(_)));
         let may_power_on = |name: &DeviceName| {
@@ -304,5 +304,5 @@ fn power_on_goals(input @ Input { state, .. }: &Input<'_>) -> BTreeMap<NodeName,
         };
         (node.clone(), (true, level.iter().all(may_power_on).then_some(level).into_iter().collect()))
     };
-    outlets.chain(fenced).map(goal).collect()
+    left_off.chain(fenced).map(to_attempt).collect()
 }

@@ -70,7 +70,7 @@ pub struct Member {
     /// The last serial number under which an instance has requested its duty (see `fencing`).
     last_serial: u64,
     /// In a shutdown of the cluster: the last time at which services were still stopping.
-    shutdown: Option<Instant>,
+    shutdown_busy_at: Option<Instant>,
     /// The view of this node; none between two views.
     view: Option<ViewId>,
     /// The current grant and its primary; none in a transition.
@@ -134,7 +134,7 @@ impl Member {
             probing: BTreeMap::new(),
             probe_times: BTreeMap::new(),
             last_serial: 0,
-            shutdown: None,
+            shutdown_busy_at: None,
             view: None,
             primary: None,
             void_epoch: Epoch::default(),
@@ -174,7 +174,7 @@ impl Member {
         let mut reports: Vec<_> =
             self.units.iter().map(|(slot, unit)| unit.report(slot, self.claims.token(slot))).collect();
         let stuck = self.units.values().filter(|unit| unit.late && matches!(unit.state, State::Stopping { .. }));
-        let earlier: BTreeSet<_> = stuck.flat_map(|unit| self.earlier_members(unit)).collect();
+        let earlier: BTreeSet<_> = stuck.flat_map(|unit| self.earlier_in_group(unit)).collect();
         for report in &mut reports {
             report.safety.precedes_failed_stop = earlier.contains(&report.slot.service);
         }
@@ -198,15 +198,16 @@ impl Member {
     /// Returns the request that frees the name of an instance at once, for use after both the instance and this agent
     /// have ended. Returns none if an operator or the next seat decides when the name is free.
     pub fn holder_ended_request(&self, slot: &Slot) -> Option<Request> {
-        let is_free = self.units.get(slot).is_some_and(|unit| unit.service.failover == Failover::Auto);
-        if is_free && !self.is_seat { self.claims.holder_ended_request(slot) } else { None }
+        let is_automatic = self.units.get(slot).is_some_and(|unit| unit.service.failover == Failover::Auto);
+        if is_automatic && !self.is_seat { self.claims.holder_ended_request(slot) } else { None }
     }
 
     /// Marks the instances that wait for an operator to free their names. `is_reserved` returns whether a name is
     /// reserved for a former holder.
     pub fn mark_reserved(&mut self, is_reserved: impl Fn(&Path) -> bool) {
-        let waits = |unit: &Unit| unit.state == State::Claiming && unit.service.failover == Failover::Manual;
-        for (slot, unit) in self.units.iter_mut().filter(|(_, unit)| waits(unit)) {
+        let awaits_manual_name =
+            |unit: &Unit| unit.state == State::Claiming && unit.service.failover == Failover::Manual;
+        for (slot, unit) in self.units.iter_mut().filter(|(_, unit)| awaits_manual_name(unit)) {
             let path = claims::path(slot).filter(&is_reserved);
             let reason = path.map_or(String::new(), |path| format!("{AWAITS_OPERATOR} (see `quorate free {path}`)"));
             if unit.reason != reason {
@@ -304,7 +305,7 @@ impl Member {
 
     /// Handles the orders of the primary.
     pub fn on_orders(&mut self, now: Instant, from: &NodeName, orders: Orders, out: Out<'_>) {
-        let Orders { epoch, stage, units, forget, participants, lost, node } = orders;
+        let Orders { epoch, stage, units, reset_failures: forget, participants, lost_tickets: lost, node } = orders;
         if self.primary != Some((epoch, from.clone())) {
             return;
         }
@@ -342,8 +343,8 @@ impl Member {
                 });
             }
             // A stray (a copy found running) that the primary does not know yet has no order, but must not stop.
-            let is_unknown = unit.state == State::Stray && !self.orders.strays.contains(slot);
-            if is_unknown {
+            let is_unknown_stray = unit.state == State::Stray && !self.orders.strays.contains(slot);
+            if is_unknown_stray {
                 unit.desired = DesiredState::Hold;
             } else if !ordered.contains(slot) {
                 (unit.desired, unit.keep) = (DesiredState::Stop, false);
@@ -359,11 +360,11 @@ impl Member {
     }
 
     fn on_node_orders(&mut self, now: Instant, orders: NodeOrders, out: Out<'_>) {
-        let is_new =
+        let is_newly_fenced =
             |name: &ServiceName| orders.fenced_resources.contains(name) && !self.orders.fenced_resources.contains(name);
         // A probe without fencing treats an uncertain result as "not there", so repeat it once fencing is required.
-        self.safety.probes.retain(|name, _| !is_new(name));
-        for (slot, _) in self.units.iter().filter(|(slot, unit)| unit.is_live() && is_new(&slot.service)) {
+        self.safety.probes.retain(|name, _| !is_newly_fenced(name));
+        for (slot, _) in self.units.iter().filter(|(slot, unit)| unit.is_live() && is_newly_fenced(&slot.service)) {
             out.push(Effect::Order(ProcessOrder::RequireFencing { slot: slot.clone() }));
         }
         self.safety.results.retain(|id, _| orders.jobs.iter().any(|job| job.id == *id));
@@ -372,7 +373,7 @@ impl Member {
             self.units.values_mut().for_each(|unit| unit.safety.watchdog = None);
         }
         if orders.shuts_down {
-            self.shutdown.get_or_insert(now);
+            self.shutdown_busy_at.get_or_insert(now);
             self.leaving = true;
         }
         self.safety.shuts_down = orders.shuts_down && !orders.stop_time.is_zero();
@@ -551,7 +552,7 @@ impl Member {
     }
 
     /// Handles a participant that has completed its order, or has left.
-    pub fn on_participant(&mut self, has_changed: bool) {
+    pub fn on_participant_change(&mut self, has_changed: bool) {
         self.needs_report |= has_changed;
     }
 

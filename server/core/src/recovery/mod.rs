@@ -42,8 +42,8 @@ pub use effect::{
     RecoveryUpdate,
 };
 pub use participants::MAX_PARTICIPANTS;
-pub use placement::{Goal, Obstacle, PlacementFacts, PlacementHost, place};
-pub use status::{ForecastInput, NodeRecoveryStatus, RecoveryStatus, Shift, UnitStatus, Wait};
+pub use placement::{Obstacle, PlacementFacts, PlacementHost, TargetPlacement, place};
+pub use status::{ForecastScenario, NodeRecoveryStatus, PlannedChange, RecoveryStatus, UnitStatus, Wait};
 pub use tickets::{
     ENDING_TICKETS_PREFIX, OUTDATED_SITE, SiteSurvey, TICKET_TOKENS_PREFIX, TICKETS_PREFIX, TicketHolder, TicketName,
     TicketRight, TicketRights, TicketRun, TicketSurvey,
@@ -80,7 +80,7 @@ pub struct Recovery {
     /// The primary's state from an earlier grant, kept until this node leads again.
     former_primary: Option<Primary>,
     /// Whether duties could be recorded at the last heartbeat. A new primary starts with this value.
-    duties: DutySupport,
+    duty_support: DutySupport,
     catalog: Arc<Catalog>,
     grant: Option<Grant>,
     /// Messages that wait for the next event, because there were too many at once.
@@ -103,7 +103,7 @@ impl Recovery {
             member,
             primary: None,
             former_primary: None,
-            duties,
+            duty_support: duties,
             catalog,
             grant: None,
             backlog,
@@ -141,7 +141,7 @@ impl Recovery {
         self.set_primary_epoch(None);
         if let (Some(grant), Some((hosts, recorded))) = (grant, hosts) {
             let mut primary = Primary::new(now, grant, self.catalog.clone(), hosts, self.is_seat);
-            primary.conditions.duties = self.duties;
+            primary.conditions.duties = self.duty_support;
             primary.least_epoch = self.least_epoch;
             if let Some(former) = self.former_primary.take() {
                 primary.inherit_from(&former, &recorded);
@@ -276,7 +276,7 @@ impl Recovery {
         can_record: bool,
         out: Out<'_>,
     ) -> Option<ChangeKind> {
-        self.duties = conditions.duties;
+        self.duty_support = conditions.duties;
         let outbox = self.primary.as_mut()?.on_timer(now, conditions, can_record);
         if !outbox.is_empty() {
             self.flush(now, outbox, out);
@@ -359,14 +359,14 @@ impl Recovery {
     /// Handles a participant that has completed its order.
     pub fn on_participant_done(&mut self, now: Instant, id: u64, epoch: Epoch, phase: Phase, out: Out<'_>) {
         let has_changed = self.member.participants.on_done(id, epoch, phase);
-        self.member.on_participant(has_changed);
+        self.member.on_participant_change(has_changed);
         self.flush(now, Outbox::new(), out);
     }
 
     /// Removes a participant from recovery.
     pub fn on_participant_leave(&mut self, now: Instant, id: u64, out: Out<'_>) {
         let has_changed = self.member.participants.leave(id);
-        self.member.on_participant(has_changed);
+        self.member.on_participant_change(has_changed);
         self.flush(now, Outbox::new(), out);
     }
 
@@ -415,15 +415,12 @@ impl Recovery {
             }
             RecoveryMessage::Definitions { epoch, services } => self.member.on_definitions(from, epoch, services),
             RecoveryMessage::Orders(orders) => self.member.on_orders(now, from, orders, out),
-            RecoveryMessage::TicketRequest { epoch, sent_at: requested_at } => {
+            RecoveryMessage::TicketRequest { epoch, sent_at } => {
                 let leases = tickets::leases::leases(&self.ticket_rights, now);
-                return Outbox::from([(
-                    from.clone(),
-                    RecoveryMessage::TicketLeases { epoch, sent_at: requested_at, leases },
-                )]);
+                return Outbox::from([(from.clone(), RecoveryMessage::TicketLeases { epoch, sent_at, leases })]);
             }
-            RecoveryMessage::TicketLeases { epoch, sent_at: requested_at, leases } => {
-                self.member.on_ticket_leases(now, (epoch, from), requested_at, leases, out);
+            RecoveryMessage::TicketLeases { epoch, sent_at, leases } => {
+                self.member.on_ticket_leases(now, (epoch, from), sent_at, leases, out);
             }
             RecoveryMessage::StatusReport(report) => {
                 return self
@@ -520,13 +517,13 @@ impl Recovery {
 
     /// Returns the moves, stops and restarts that a scenario would cause; none if this node is not the primary.
     #[must_use]
-    pub fn forecast(&self, question: &ForecastInput) -> Option<Vec<Shift>> {
-        self.primary.as_ref().map(|primary| primary.forecast(question))
+    pub fn forecast(&self, scenario: &ForecastScenario) -> Option<Vec<PlannedChange>> {
+        self.primary.as_ref().map(|primary| primary.forecast(scenario))
     }
 
     /// Returns the instances that would stop if the scenario ended quorum; none if this node is not the primary.
     #[must_use]
-    pub fn without_quorum(&self, question: &ForecastInput, reason: &str) -> Option<Vec<Shift>> {
-        self.primary.as_ref().map(|primary| primary.without_quorum(&question.gone, reason))
+    pub fn without_quorum(&self, scenario: &ForecastScenario, reason: &str) -> Option<Vec<PlannedChange>> {
+        self.primary.as_ref().map(|primary| primary.without_quorum(&scenario.gone, reason))
     }
 }

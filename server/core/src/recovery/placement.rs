@@ -21,7 +21,7 @@ use crate::{
         Networks, NodeName, ServiceName, Slot,
         service::{Count, Service, Units},
     },
-    wire::Trouble,
+    wire::SiteProblem,
 };
 
 /// A member, as placement sees it.
@@ -71,7 +71,7 @@ pub struct PlacementFacts {
     /// The sites that must not get a ticket, each with the reason.
     pub site_obstacles: BTreeMap<(ServiceName, NodeName), String>,
     /// The sites in which the services of a ticket do not work, each with the reason.
-    pub troubles: BTreeMap<(ServiceName, NodeName), (Trouble, String)>,
+    pub site_problems: BTreeMap<(ServiceName, NodeName), (SiteProblem, String)>,
     /// The entries of `Catalog::unsupervised` that only record a ticket's site, and so do not pin it there.
     pub movable: Units,
     /// Instances that may still run on a lost node.
@@ -86,7 +86,7 @@ pub struct PlacementFacts {
 
 /// The result of placement: where each instance is to run.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
-pub struct Goal {
+pub struct TargetPlacement {
     /// Each instance that is to run, and where.
     pub units: Units,
     /// Instances that can run nowhere, with the reason for each node.
@@ -99,7 +99,7 @@ pub struct Goal {
 /// placed after it. A service whose requirement runs nowhere stays unplaced, and takes no place from others (U1). Each
 /// instance gets the suitable node with the lowest cost.
 #[must_use]
-pub fn place(catalog: &Catalog, levels: &BTreeMap<ServiceName, u32>, facts: &PlacementFacts) -> Goal {
+pub fn place(catalog: &Catalog, levels: &BTreeMap<ServiceName, u32>, facts: &PlacementFacts) -> TargetPlacement {
     let mut order: Vec<&Service> = catalog.services.values().map(AsRef::as_ref).collect();
     order.retain(|service| catalog.is_wanted(&service.name));
     // The services are already sorted by name.
@@ -117,15 +117,16 @@ pub fn place(catalog: &Catalog, levels: &BTreeMap<ServiceName, u32>, facts: &Pla
         }
     }
     let pending = order.iter().rev().enumerate().map(|(rank, service)| (&service.name, (rank, *service))).collect();
-    let (goal, assigned, load, unusable) = (Goal::default(), BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+    let (result, assigned, load, unusable) =
+        (TargetPlacement::default(), BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
     let mut placer =
-        Placer { catalog, facts, excluded_by, followers, pending, goal, assigned, load, unusable_nodes: unusable };
+        Placer { catalog, facts, excluded_by, followers, pending, result, assigned, load, unusable_nodes: unusable };
     for service in order {
         placer.pending.remove(&service.name);
         placer.place(service);
         placer.mark_unusable(service);
     }
-    placer.goal
+    placer.result
 }
 
 type Criterion<'a> = &'a dyn Fn(&Slot, &NodeName) -> bool;
@@ -139,7 +140,7 @@ struct Placer<'a> {
     followers: BTreeMap<&'a ServiceName, Vec<&'a Service>>,
     /// The services that are not placed yet, with their ranks. The service that is placed last has rank 0.
     pending: BTreeMap<&'a ServiceName, (usize, &'a Service)>,
-    goal: Goal,
+    result: TargetPlacement,
     /// Where the instances of each service are to run.
     assigned: BTreeMap<&'a ServiceName, BTreeSet<&'a NodeName>>,
     /// How many instances are to run on each node.
@@ -166,7 +167,7 @@ impl<'a> Placer<'a> {
                     }
                 }
                 if obstacles.len() == self.facts.hosts.len() {
-                    self.goal.unplaced.insert(slot, obstacles.into());
+                    self.result.unplaced.insert(slot, obstacles.into());
                 }
             }
             Count::Exactly(count) => self.place_counted(service, count),
@@ -190,13 +191,13 @@ impl<'a> Placer<'a> {
                     None => candidates.push(host),
                 }
             }
-            let Some(host) = self.best_site(service, count, candidates) else { break };
+            let Some(host) = self.best_host(service, count, candidates) else { break };
             self.occupy(service, host);
             chosen.push(&host.name);
         }
         let obstacles: Arc<[_]> = obstacles.into();
         for slot in self.assign(slots, chosen) {
-            self.goal.unplaced.insert(slot, obstacles.clone());
+            self.result.unplaced.insert(slot, obstacles.clone());
         }
     }
 
@@ -224,15 +225,15 @@ impl<'a> Placer<'a> {
             let has_ended = self.catalog.is_maintained(&slot.service, &node)
                 && !facts.running.contains(&(slot.clone(), node.clone()));
             match facts.hosts.iter().find(|host| host.name == node) {
-                Some(_) if has_ended => drop(self.goal.unplaced.insert(slot, [(node, Obstacle::Maintenance)].into())),
+                Some(_) if has_ended => drop(self.result.unplaced.insert(slot, [(node, Obstacle::Maintenance)].into())),
                 Some(host) => self.place_on(service, &slot, host),
-                None => drop(self.goal.unplaced.insert(slot, [(node, Obstacle::Unconfirmed)].into())),
+                None => drop(self.result.unplaced.insert(slot, [(node, Obstacle::Unconfirmed)].into())),
             }
         }
         let slot = |index| Slot { service: service.name.clone(), index };
         for (slot, node) in facts.unfenced.range(slot(0)..slot(count)) {
             if slots.insert(slot.clone()) {
-                self.goal.unplaced.insert(slot.clone(), [(node.clone(), Obstacle::Unfenced)].into());
+                self.result.unplaced.insert(slot.clone(), [(node.clone(), Obstacle::Unfenced)].into());
             }
         }
         slots
@@ -251,7 +252,7 @@ impl<'a> Placer<'a> {
         for suits in criteria {
             slots.retain(|slot| match nodes.iter().position(|node| suits(slot, node)) {
                 Some(at) => {
-                    self.goal.units.insert((slot.clone(), nodes.remove(at).clone()));
+                    self.result.units.insert((slot.clone(), nodes.remove(at).clone()));
                     false
                 }
                 None => true,
@@ -267,7 +268,7 @@ impl<'a> Placer<'a> {
 
     fn place_on(&mut self, service: &'a Service, slot: &Slot, host: &'a PlacementHost) {
         self.occupy(service, host);
-        self.goal.units.insert((slot.clone(), host.name.clone()));
+        self.result.units.insert((slot.clone(), host.name.clone()));
     }
 
     /// Notes the nodes where a placed service cannot run, because it or one of its requirements is down there.
@@ -280,10 +281,10 @@ impl<'a> Placer<'a> {
             let is_down = self.facts.down.contains(*unit) || self.lacks_requirement(service, &unit.1);
             is_down && !self.catalog.is_finished(&unit.0, &unit.1)
         };
-        let units = of_service(&self.goal.units, &service.name);
+        let units = of_service(&self.result.units, &service.name);
         let unusable: BTreeSet<NodeName> = units.filter(is_unusable).map(|(_, node)| node.clone()).collect();
         // If the service can run nowhere, the services that require it gain nothing by moving.
-        if unusable.len() < of_service(&self.goal.units, &service.name).count() {
+        if unusable.len() < of_service(&self.result.units, &service.name).count() {
             self.unusable_nodes.insert(&service.name, unusable);
         }
     }

@@ -60,7 +60,7 @@ pub use self::{
 use super::{
     directive::DirectiveError,
     fencer::Fencer,
-    placement::{Goal, Obstacle, PlacementFacts, PlacementHost, of_service, place},
+    placement::{Obstacle, PlacementFacts, PlacementHost, TargetPlacement, of_service, place},
 };
 use crate::{
     database::{catalog::Catalog, fencing::FenceChange},
@@ -92,11 +92,11 @@ pub struct Primary {
     /// The tickets that the cluster gave up while an order to start was in flight, each with the time.
     unconfirmed_starts: BTreeMap<ServiceName, Instant>,
     /// The target placement: where each instance is to run.
-    pub(super) goal: Goal,
+    pub(super) placement: TargetPlacement,
     /// The instances that return to a preferred node, and are not ready there yet.
     failbacks: Units,
     /// The input of the last placement; none before the first one with the present catalog.
-    goal_facts: Option<PlacementFacts>,
+    placement_facts: Option<PlacementFacts>,
     /// The last failure of each service on each node.
     failures: BTreeMap<(ServiceName, NodeName), Failure>,
     /// Whether all participants have stopped using shared resources in this grant.
@@ -208,9 +208,9 @@ impl Primary {
             moves: BTreeMap::new(),
             tickets: None,
             unconfirmed_starts: BTreeMap::new(),
-            goal: Goal::default(),
+            placement: TargetPlacement::default(),
             failbacks: Units::new(),
-            goal_facts: None,
+            placement_facts: None,
             failures: BTreeMap::new(),
             is_prepared: false,
             admitted: BTreeMap::new(),
@@ -271,7 +271,7 @@ impl Primary {
         self.order = dependency_order(&catalog, &self.levels);
         self.usage_index = UsageIndex::new(&catalog);
         self.catalog = catalog;
-        self.goal_facts = None;
+        self.placement_facts = None;
     }
 
     pub fn on_status_report(&mut self, now: Instant, from: &NodeName, report: StatusReport) -> Outbox {
@@ -385,18 +385,18 @@ impl Primary {
     fn update_placement(&mut self) {
         for _ in 0..MAX_PLACEMENT_ROUNDS {
             let facts = self.facts();
-            if self.goal_facts.as_ref() == Some(&facts) {
+            if self.placement_facts.as_ref() == Some(&facts) {
                 return;
             }
-            self.goal = place(&self.catalog, &self.levels, &facts);
+            self.placement = place(&self.catalog, &self.levels, &facts);
             self.remove_blocked();
-            self.goal_facts = Some(facts);
+            self.placement_facts = Some(facts);
         }
     }
 
     /// Removes services from the target placement if a service that they require runs nowhere.
     fn remove_blocked(&mut self) {
-        let placed: BTreeSet<&ServiceName> = self.goal.units.iter().map(|(slot, _)| &slot.service).collect();
+        let placed: BTreeSet<&ServiceName> = self.placement.units.iter().map(|(slot, _)| &slot.service).collect();
         let mut blocked: BTreeMap<ServiceName, ServiceName> = BTreeMap::new();
         for service in self.order.iter() {
             let is_missing = |dependency: &&ServiceName| {
@@ -407,10 +407,10 @@ impl Primary {
                 blocked.insert(service.name.clone(), dependency);
             }
         }
-        self.goal.units.retain(|(slot, _)| !blocked.contains_key(&slot.service));
+        self.placement.units.retain(|(slot, _)| !blocked.contains_key(&slot.service));
         // Services without a place for this reason alone are reported as blocked.
         let is_missing = |(_, reason): &(NodeName, Obstacle)| matches!(reason, Obstacle::MissingRequirement(_));
-        self.goal.unplaced.retain(|_, obstacles| !obstacles.iter().any(is_missing));
+        self.placement.unplaced.retain(|_, obstacles| !obstacles.iter().any(is_missing));
         self.blocked = blocked;
     }
 
@@ -450,11 +450,11 @@ impl Primary {
                 || (self.is_ready(slot, at) || self.rollouts.queued.contains(&(slot.clone(), at.clone())))
                     && !ending.contains(&(slot.clone(), at.clone()))
         };
-        match of_service(&self.goal.units, dependency).find(|(_, at)| at == node) {
+        match of_service(&self.placement.units, dependency).find(|(_, at)| at == node) {
             Some(unit) => ready(unit),
-            None => {
-                of_service(&self.goal.units, dependency).chain(of_service(&self.rollouts.queued, dependency)).any(ready)
-            }
+            None => of_service(&self.placement.units, dependency)
+                .chain(of_service(&self.rollouts.queued, dependency))
+                .any(ready),
         }
     }
 

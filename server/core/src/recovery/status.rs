@@ -17,7 +17,7 @@ use super::{
 use crate::{
     database::{catalog::Catalog, fencing::DutyKind},
     types::{Duration, Epoch, Instant, NodeName, ServiceName, Slot, service::Units},
-    wire::{ParticipantReport, Phase, Stage, Trouble, UnitReport, UnitState},
+    wire::{ParticipantReport, Phase, SiteProblem, Stage, UnitReport, UnitState},
 };
 
 /// Maximum number of reported reasons why instances can run nowhere (L1).
@@ -102,7 +102,7 @@ pub struct Wait {
 
 /// The assumptions of a forecast.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct ForecastInput {
+pub struct ForecastScenario {
     /// Members that are assumed to be gone.
     pub gone: BTreeSet<NodeName>,
     /// Nodes that are assumed to be drained.
@@ -113,7 +113,7 @@ pub struct ForecastInput {
 
 /// A start, stop, move or restart of an instance that a forecast expects.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Shift {
+pub struct PlannedChange {
     /// The instance.
     pub slot: Slot,
     /// The node that the instance would leave. None if no stop is expected: the instance has no node now, or `reason`
@@ -167,17 +167,17 @@ impl Primary {
             remaining -= truncated.len();
             (slot.clone(), truncated)
         };
-        self.goal.unplaced.iter().map(truncated).collect()
+        self.placement.unplaced.iter().map(truncated).collect()
     }
 
     fn unit_statuses(&self) -> Vec<UnitStatus> {
         let mut statuses: BTreeMap<(Slot, NodeName), UnitStatus> = BTreeMap::new();
-        for (slot, node) in &self.goal.units {
+        for (slot, node) in &self.placement.units {
             let unit = UnitStatus { slot: slot.clone(), node: node.clone(), wanted: true, report: None };
             statuses.insert((slot.clone(), node.clone()), unit);
         }
-        for (name, post) in &self.members {
-            for report in post.units.values() {
+        for (name, member) in &self.members {
+            for report in member.units.values() {
                 let (slot, node) = (report.slot.clone(), name.clone());
                 let new = UnitStatus { slot: slot.clone(), node: node.clone(), wanted: false, report: None };
                 statuses.entry((slot, node)).or_insert(new).report = Some(self.report_with_reason(report, name));
@@ -264,7 +264,7 @@ impl Primary {
     /// task counts only after it has failed too often.
     pub(super) fn not_ready(&self) -> BTreeMap<ServiceName, usize> {
         let keeps_failing = |slot: &Slot, tries: u32| {
-            let mut reports = self.members.values().filter_map(|post| post.units.get(slot));
+            let mut reports = self.members.values().filter_map(|member| member.units.get(slot));
             reports.any(|unit| unit.tries > tries)
         };
         let is_healthy = |slot: &Slot, node: &NodeName| {
@@ -272,15 +272,15 @@ impl Primary {
             let is_running_task = || {
                 service.is_some_and(|service_def| service_def.task && !keeps_failing(slot, service_def.restart.tries))
             };
-            let state = self.members.get(node).and_then(|post| post.units.get(slot)).map(|unit| unit.state);
+            let state = self.members.get(node).and_then(|member| member.units.get(slot)).map(|unit| unit.state);
             state == Some(UnitState::Ready)
                 || state == Some(UnitState::Starting) && is_running_task()
                 || self.catalog.is_finished(slot, node)
         };
         let mut counts: BTreeMap<ServiceName, usize> =
             self.catalog.services.keys().map(|name| (name.clone(), 0)).collect();
-        let placed = self.goal.units.iter().filter(|(slot, node)| !is_healthy(slot, node)).map(|(slot, _)| slot);
-        let unplaced = self.goal.unplaced.keys().filter(|slot| !self.lacks_ticket(&slot.service));
+        let placed = self.placement.units.iter().filter(|(slot, node)| !is_healthy(slot, node)).map(|(slot, _)| slot);
+        let unplaced = self.placement.unplaced.keys().filter(|slot| !self.lacks_ticket(&slot.service));
         for slot in placed.chain(unplaced) {
             *counts.entry(slot.service.clone()).or_default() += 1;
         }
@@ -288,18 +288,18 @@ impl Primary {
     }
 
     pub(super) fn failed_stops(&self) -> BTreeSet<ServiceName> {
-        let units = self.members.values().flat_map(|post| post.units.values());
+        let units = self.members.values().flat_map(|member| member.units.values());
         units.filter(|unit| unit.safety.is_stuck).map(|unit| unit.slot.service.clone()).collect()
     }
 
     fn waits(&self) -> Vec<Wait> {
         let mut waits = Vec::new();
-        for (name, post) in &self.members {
-            if !post.has_reported {
+        for (name, member) in &self.members {
+            if !member.has_reported {
                 let (subject, reason) = (String::new(), String::from("no status report yet"));
                 waits.push(Wait { level: None, node: name.clone(), subject, reason });
             }
-            for participant in post.participants.iter().filter(|participant| !participant.isolated) {
+            for participant in member.participants.iter().filter(|participant| !participant.isolated) {
                 waits.extend(self.participant_wait(name, participant));
             }
         }
@@ -310,7 +310,7 @@ impl Primary {
             }
             let (settled, rolling) = (self.settled_services(), self.rollouts.active().collect::<BTreeSet<_>>());
             let unfinished = self
-                .goal
+                .placement
                 .units
                 .iter()
                 .filter(|(slot, _)| {
@@ -319,7 +319,7 @@ impl Primary {
                 })
                 .filter(|(slot, node)| !self.is_finished(slot, node));
             for (slot, node) in unfinished {
-                let report = self.members.get(node).and_then(|post| post.units.get(slot));
+                let report = self.members.get(node).and_then(|member| member.units.get(slot));
                 let reason = self
                     .start_obstacle(slot, node)
                     .or_else(|| Some(describe_action(&self.report_with_reason(report?, node))));
@@ -359,12 +359,12 @@ impl Primary {
         facts.immobile.clear();
         facts.recent_failures.retain(|(_, at)| at != node);
         facts.failed.retain(|(other, at), _| at != node || !self.catalog.is_same_or_later_member(other, &slot.service));
-        if let Some((Trouble::NoNode, reason)) = facts.troubles.remove(&(slot.service.clone(), node.clone())) {
+        if let Some((SiteProblem::NoNode, reason)) = facts.site_problems.remove(&(slot.service.clone(), node.clone())) {
             return Err(DirectiveError::Obstacle(Obstacle::Site(reason)));
         }
         facts.moves.insert(slot.clone(), node.clone());
-        let goal = place(&self.catalog, &self.levels, &facts);
-        match goal.unplaced.get(slot).map(AsRef::as_ref) {
+        let placement = place(&self.catalog, &self.levels, &facts);
+        match placement.unplaced.get(slot).map(AsRef::as_ref) {
             Some([(lost, Obstacle::Unfenced | Obstacle::Unconfirmed)]) => {
                 return Err(DirectiveError::Unfenced(lost.clone()));
             }
@@ -374,7 +374,8 @@ impl Primary {
         // Refuse if the instance would stop, and then wait for an absent node to be fenced or confirmed (U9).
         let mut doubtful =
             self.catalog.fencing.unaccounted_nodes(&slot.service).filter(|node| !self.members.contains_key(*node));
-        if let Some(lost) = doubtful.next().filter(|_| self.catalog.proof_slots().any(|other_slot| other_slot == *slot))
+        if let Some(lost) =
+            doubtful.next().filter(|_| self.catalog.slots_needing_proof().any(|other_slot| other_slot == *slot))
         {
             return Err(DirectiveError::Unfenced(lost.clone()));
         }
@@ -382,23 +383,23 @@ impl Primary {
             Some(first) if first.name != service.name => DirectiveError::Follows(first.name.clone()),
             _ => DirectiveError::WouldReturn,
         };
-        if !goal.units.contains(&at) {
+        if !placement.units.contains(&at) {
             // Place again with all other nodes excluded, to learn the obstacle on that node.
-            facts.hosts.iter_mut().filter(|site| site.name != *node).for_each(|site| site.leaving = true);
-            let goal = place(&self.catalog, &self.levels, &facts);
-            let mut obstacles = goal.unplaced.get(slot).into_iter().flat_map(|obstacles| obstacles.iter());
+            facts.hosts.iter_mut().filter(|host| host.name != *node).for_each(|host| host.leaving = true);
+            let placement = place(&self.catalog, &self.levels, &facts);
+            let mut obstacles = placement.unplaced.get(slot).into_iter().flat_map(|obstacles| obstacles.iter());
             let unplaced = obstacles.find(|(name, _)| name == node);
             return Err(match unplaced {
                 Some((_, obstacle)) => DirectiveError::Obstacle(obstacle.clone()),
-                None if goal.units.contains(&at) => would_return,
-                None if goal.units.iter().any(|(other, _)| other == slot) => {
+                None if placement.units.contains(&at) => would_return,
+                None if placement.units.iter().any(|(other, _)| other == slot) => {
                     DirectiveError::Obstacle(Obstacle::Maintenance)
                 }
                 None => DirectiveError::Unknown,
             });
         }
         facts.moves.clear();
-        facts.running = goal.units;
+        facts.running = placement.units;
         let after = place(&self.catalog, &self.levels, &facts);
         if after.units.contains(&at) && service.is_exclusive() { Ok(()) } else { Err(would_return) }
     }

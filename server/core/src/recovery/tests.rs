@@ -10,7 +10,7 @@ use alloc::{
 };
 
 use super::{
-    Directive, DirectiveError, Effect, ForecastInput, ParticipantCall, ParticipantSpec, PlacementHost, ProbeResult,
+    Directive, DirectiveError, Effect, ForecastScenario, ParticipantCall, ParticipantSpec, PlacementHost, ProbeResult,
     ProcessEvent, ProcessEventKind, ProcessOrder, Recovery,
 };
 use crate::{

@@ -38,7 +38,7 @@ impl History {
 
     /// Adds a view, and drops the oldest views beyond the limits. Returns whether the view was new.
     pub fn insert(&mut self, view: Arc<ViewRecord>) -> bool {
-        if self.is_settled(&view.id) {
+        if self.is_known_or_dropped(&view.id) {
             return false;
         }
         self.member_count += view.members.len();
@@ -54,7 +54,7 @@ impl History {
 
     /// Whether a view need not be fetched: it is stored, was dropped, or is too old to be kept.
     #[must_use]
-    pub fn is_settled(&self, id: &ViewId) -> bool {
+    pub fn is_known_or_dropped(&self, id: &ViewId) -> bool {
         self.views.contains_key(id) || self.last_dropped.as_ref().is_some_and(|dropped| id <= dropped)
     }
 

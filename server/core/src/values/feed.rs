@@ -149,9 +149,9 @@ impl Feed {
             }
         };
         // A page's revision may have changed only internal values, and never arrive. So without changes, skip to it.
-        let is_current = changes.is_empty();
+        let is_caught_up = changes.is_empty();
         self.finish_revision(
-            self.pages.iter().filter(|_| is_current).map(|(_, revision)| *revision).fold(from, u64::max),
+            self.pages.iter().filter(|_| is_caught_up).map(|(_, revision)| *revision).fold(from, u64::max),
         );
         for transaction in changes.chunk_by(|previous, next| previous.revision == next.revision) {
             transaction

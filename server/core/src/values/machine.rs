@@ -50,7 +50,7 @@ pub enum Command<'a> {
         /// Id of the restore.
         id: u64,
         /// Whether the backup is of this cluster.
-        own: bool,
+        is_same_cluster: bool,
     },
 }
 
@@ -164,7 +164,7 @@ impl Machine {
             }
             Command::Cleanup(cleanup) => self.clean_up(tables, cleanup)?,
             Command::Stage { id, number, piece } => self.stage(tables, id, number, piece)?,
-            Command::Activate { id, own } => self.activate(tables, id, own, entry.time)?,
+            Command::Activate { id, is_same_cluster } => self.activate(tables, id, is_same_cluster, entry.time)?,
         }
         Ok(Outcome::Done { revision: self.head.revision, changed: 0, lease: 0 })
     }

@@ -145,7 +145,7 @@ impl Requests {
         for (_, low) in self.index.range((hash, 0)..=(hash, u32::MAX)) {
             let row = Self::row(tables, self.first + u64::from(low.wrapping_sub(self.first as u32)))?;
             let response = Response::decode(&row)?;
-            if response.id != id || response.account != account && !is_unique(id) {
+            if response.id != id || response.account != account && !is_random_id(id) {
                 continue;
             }
             if response.digest == digest(change) {
@@ -216,7 +216,7 @@ impl Requests {
 /// Returns whether an id has 128 random bits, like the ids of all SDKs: a UUID, or 26 digits of base 32. The retry of
 /// such a request is found under any account, since the account of a caller can differ by endpoint, and change with the
 /// rules.
-fn is_unique(id: &[u8]) -> bool {
+fn is_random_id(id: &[u8]) -> bool {
     match id.len() {
         26 => id.iter().all(|digit| matches!(digit, b'A'..=b'Z' | b'2'..=b'7')),
         32 | 36 => id.iter().all(|digit| digit.is_ascii_hexdigit() || *digit == b'-'),
@@ -226,7 +226,7 @@ fn is_unique(id: &[u8]) -> bool {
 
 fn hash(account: &[u8], id: &[u8]) -> u32 {
     let mut hasher = SipHasher13::new();
-    hasher.write(if is_unique(id) { &[] } else { account });
+    hasher.write(if is_random_id(id) { &[] } else { account });
     hasher.write(id);
     hasher.finish() as u32
 }

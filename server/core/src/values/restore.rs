@@ -57,7 +57,13 @@ impl Machine {
         Ok(record.size(path))
     }
 
-    pub(super) fn activate(&mut self, tables: &mut dyn TablesMut, id: u64, own: bool, time: WallTime) -> Result<()> {
+    pub(super) fn activate(
+        &mut self,
+        tables: &mut dyn TablesMut,
+        id: u64,
+        is_same_cluster: bool,
+        time: WallTime,
+    ) -> Result<()> {
         if head::read(tables, STAGE_KEY)? != Some([id]) {
             return Err(damaged("the values of a restore are missing"));
         }
@@ -78,7 +84,7 @@ impl Machine {
         }
         let revision = head.revision.max(core::mem::take(&mut head.staged_revision)) + 1;
         self.continue_at(revision);
-        if self.head.has_history && !own {
+        if self.head.has_history && !is_same_cluster {
             self.skip_revisions(time);
             if was_written {
                 replace_ambiguous_revisions(tables, self.head.revision)?;

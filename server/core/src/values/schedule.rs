@@ -93,7 +93,7 @@ impl DelayedCounter {
 pub struct Schedule {
     pub term: u64,
     /// Leases whose time starts when the clock is next read.
-    new: BTreeMap<u64, Duration>,
+    unstarted: BTreeMap<u64, Duration>,
     /// The time of the last call, and the clock of the leases then. Deadlines are times of that clock.
     last_call: Instant,
     lease_clock: Instant,
@@ -111,11 +111,11 @@ impl Schedule {
     }
 
     pub fn add(&mut self, id: u64, ttl: Duration) {
-        self.new.insert(id, ttl);
+        self.unstarted.insert(id, ttl);
     }
 
     pub fn remove(&mut self, id: u64) {
-        self.new.remove(&id);
+        self.unstarted.remove(&id);
         if let Some(deadline) = self.deadlines.remove(&id) {
             self.queue.remove(&(deadline, id));
         }
@@ -125,7 +125,7 @@ impl Schedule {
     fn advance(&mut self, now: Instant) {
         self.lease_clock = self.lease_clock + now.since(self.last_call).min(MAX_LEASE_STEP);
         self.last_call = now;
-        for (id, ttl) in core::mem::take(&mut self.new) {
+        for (id, ttl) in core::mem::take(&mut self.unstarted) {
             self.deadlines.insert(id, self.lease_clock + ttl);
             self.queue.insert((self.lease_clock + ttl, id));
         }

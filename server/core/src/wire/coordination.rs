@@ -16,16 +16,16 @@ use crate::types::{Epoch, Incarnation, Revision};
 pub enum CoordinationMessage {
     /// The primary asks how far the receiver's replica goes. From then on the receiver accepts no entry of an earlier
     /// grant.
-    Recall {
+    GetLogState {
         /// The grant.
         epoch: Epoch,
     },
-    /// The answer to [`CoordinationMessage::Recall`].
-    Recalled {
+    /// The answer to [`CoordinationMessage::GetLogState`].
+    LogState {
         /// The grant.
         epoch: Epoch,
         /// The state of the sender's replica.
-        memory: Memory,
+        state: LogState,
     },
     /// The primary asks for entries that it lacks.
     Fetch {
@@ -37,16 +37,16 @@ pub enum CoordinationMessage {
     /// Entries of the log.
     Entries(Batch),
     /// The receiver of entries confirms them.
-    Held {
+    Ack {
         /// The grant.
         epoch: Epoch,
         /// The last entry that the sender has.
         revision: Revision,
     },
     /// A chunk of the whole state, in order. Entries continue after the last chunk.
-    Snapshot(Piece),
+    Snapshot(SnapshotChunk),
     /// Requests on their way to the primary.
-    Ask {
+    Requests {
         /// The grant.
         epoch: Epoch,
         /// The lowest number whose request has no answer yet.
@@ -55,7 +55,7 @@ pub enum CoordinationMessage {
         requests: Vec<(u64, Request)>,
     },
     /// The requests that the primary refused. The others are answered by their log entries.
-    Answers {
+    Denials {
         /// The grant.
         epoch: Epoch,
         /// For each request number: the end of the log at that time, and why the request was denied.
@@ -65,10 +65,10 @@ pub enum CoordinationMessage {
 
 /// State of a member's replica of the log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct Memory {
+pub struct LogState {
     /// The highest incarnation (view number) that the member had promised when its agent started. So it cannot have
     /// lost entries of a later view in a restart.
-    pub started: Incarnation,
+    pub promised_at_start: Incarnation,
     /// The position of the replica; none if the member has had no replica since its start.
     pub head: Option<Head>,
 }
@@ -103,12 +103,12 @@ pub struct Batch {
     pub committed: Revision,
     /// Whether sender and receiver are a majority by themselves, so that the entries that the receiver has are
     /// committed.
-    pub pair: bool,
+    pub commits_on_receipt: bool,
 }
 
 /// A chunk of a snapshot of the whole state.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct Piece {
+pub struct SnapshotChunk {
     /// The grant.
     pub epoch: Epoch,
     /// Number of the chunk, from 0.

@@ -32,21 +32,21 @@ pub enum EntryKind {
     /// A session was not renewed within its TTL.
     Expire(SessionId),
     /// A name is free again. It was reserved because the session of its holder ended without releasing it.
-    DelayOver {
+    ReservationExpired {
         /// The name.
         path: Path,
         /// The revision at which the reservation began.
         since: Revision,
     },
     /// A barrier was not passed in time.
-    Overdue {
+    BarrierTimedOut {
         /// The barrier.
         path: Path,
         /// The generation.
         generation: u64,
     },
     /// After a loss of the state, no name could be acquired. All lost sessions have expired now, so that wait ends.
-    HoldOffOver,
+    LostSessionsExpired,
     /// The access rules have this revision now.
     Rules(u64),
 }

@@ -178,12 +178,12 @@ pub struct Orders {
     /// The instances that must run.
     pub units: Vec<UnitOrder>,
     /// Instances whose failures do not count any more.
-    pub forget: Vec<Slot>,
+    pub reset_failures: Vec<Slot>,
     /// The id of each participant, and its phase.
     pub participants: Vec<(u64, Phase)>,
     /// Tickets that the cluster has lost, with no time for an orderly stop. An instance that needs such a ticket ends
     /// within its `loss_timeout`.
-    pub lost: Vec<ServiceName>,
+    pub lost_tickets: Vec<ServiceName>,
     /// Orders for the node as a whole.
     pub node: Box<NodeOrders>,
 }

@@ -29,7 +29,7 @@ pub struct SiteTicket {
     /// The service with the longest `loss_timeout`, and that time.
     pub slowest: (ServiceName, Duration),
     /// The reason to prefer another site, with its text; none if the services are healthy.
-    pub trouble: Option<(Trouble, String)>,
+    pub problem: Option<(SiteProblem, String)>,
     /// Whether a service has `fencing = "required"`.
     pub requires_fencing: bool,
     /// Whether all services are stopped or disabled.
@@ -38,7 +38,7 @@ pub struct SiteTicket {
 
 /// A reason to prefer another site for a ticket.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum Trouble {
+pub enum SiteProblem {
     /// A service kept failing when the site last had the ticket, a while ago.
     EarlierFailure,
     /// A service keeps failing, or did so a moment ago.

@@ -126,7 +126,7 @@ pub struct Session {
     /// The barriers that it has visited.
     pub barriers: BTreeSet<Path>,
     /// The last completed requests.
-    pub done: VecDeque<Remembered>,
+    pub done: VecDeque<CompletedRequest>,
 }
 
 impl Session {
@@ -159,7 +159,7 @@ impl core::fmt::Display for RequestKey {
 
 /// A completed request.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct Remembered {
+pub struct CompletedRequest {
     /// Its id.
     pub id: RequestKey,
     /// A code for the kind of request, and its path if it has one. A retry with the same id must match both.

@@ -155,7 +155,7 @@ impl Drop for Fixture {
 }
 
 impl Service {
-    /// Waits for the next event that `wanted` accepts. Earlier events are kept in `seen`.
+    /// Waits for the next event that `matcher` accepts. Earlier events are kept in `seen`.
     pub(crate) async fn wait<T>(&mut self, description: &str, mut matcher: impl FnMut(&Event) -> Option<T>) -> T {
         let next = async {
             loop {

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use quorate_core::{
     types::{Epoch, Revision, ViewId},
-    wire::{CoordinationMessage, Frame, Memory, Payload, QuorumMessage},
+    wire::{CoordinationMessage, Frame, LogState, Payload, QuorumMessage},
 };
 
 use super::Checkers;
@@ -59,11 +59,11 @@ impl SeatHistory {
                 self.current.min_epoch = self.current.min_epoch.max(grant.epoch);
                 None
             }
-            Payload::Coordination(CoordinationMessage::Held { epoch, revision }) => {
+            Payload::Coordination(CoordinationMessage::Ack { epoch, revision }) => {
                 self.current.log_end = self.current.log_end.max((*epoch, *revision));
                 None
             }
-            Payload::Coordination(CoordinationMessage::Recalled { memory: Memory { head, .. }, .. })
+            Payload::Coordination(CoordinationMessage::LogState { state: LogState { head, .. }, .. })
                 if !self.recalled =>
             {
                 self.recalled = true;

@@ -42,7 +42,7 @@ impl Reports {
             *due = above.time + if opens { OPEN_TIMEOUT } else { period - Duration::from_nanos(phase) };
             for request in requests {
                 self.ticket += 1;
-                let command = Command::Coordinate { ticket: self.ticket, request, wait_for: WaitUntil::Answer };
+                let command = Command::Coordinate { caller_id: self.ticket, request, wait_for: WaitUntil::Answer };
                 above.handle(site, Event::Command(command));
             }
         }

@@ -68,7 +68,7 @@ impl Tickets {
         world.handle(machine, Event::Command(rights));
         for request in requests {
             self.request += 1;
-            let command = Command::Coordinate { ticket: self.request, request, wait_for: WaitUntil::Answer };
+            let command = Command::Coordinate { caller_id: self.request, request, wait_for: WaitUntil::Answer };
             world.handle(machine, Event::Command(command));
         }
         self.notify_seat(above, site, now.at);
@@ -99,7 +99,7 @@ impl Tickets {
 
     fn notify_seat(&mut self, above: &mut World, site: usize, now: Instant) {
         let holder = &mut self.holders[site];
-        holder.take_facts().into_iter().for_each(|fact| above.handle(site, Event::Process(fact)));
+        holder.take_events().into_iter().for_each(|fact| above.handle(site, Event::Process(fact)));
         above.handle(site, Event::Command(Command::Site(holder.site_state(now))));
     }
 }

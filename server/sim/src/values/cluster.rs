@@ -60,7 +60,7 @@ impl Replica {
             Payload::Change(change) => Command::Change(change),
             Payload::Cleanup(cleanup) => Command::Cleanup(cleanup),
             Payload::Stage(number, piece) => Command::Stage { id: 1, number: *number, piece },
-            Payload::Activate { own } => Command::Activate { id: 1, own: *own },
+            Payload::Activate { own } => Command::Activate { id: 1, is_same_cluster: *own },
         };
         let outcome = self.machine.apply(&mut self.tables, *entry, command).expect(INFALLIBLE);
         self.machine.flush(&mut self.tables).expect(INFALLIBLE);

@@ -195,7 +195,7 @@ impl World {
         if let Some(open) = client.request.take_if(waits) {
             self.clients.tickets.remove(&open.ticket);
             let host = client.host;
-            self.handle(host, Event::Command(Command::Cancel { ticket: open.ticket }));
+            self.handle(host, Event::Command(Command::Cancel { caller_id: open.ticket }));
             let id: Arc<str> = format!("{}-close", open.id).into();
             self.start_request(number, Act::Close, id, now);
         }
@@ -211,7 +211,7 @@ impl World {
             client.host = self.clients.rng.below(self.hosts.len());
             if let Some(open) = client.request.take() {
                 self.clients.tickets.remove(&open.ticket);
-                self.handle(old, Event::Command(Command::Cancel { ticket: open.ticket }));
+                self.handle(old, Event::Command(Command::Cancel { caller_id: open.ticket }));
                 self.start_request(number, open.act, open.id, now);
             }
         }
@@ -251,7 +251,7 @@ impl World {
         let session = client.session.as_ref().map(|own_session| (own_session.id, own_session.secret));
         let host = client.host;
         let request = Request { session, id, permission: self.permission(ticket, host, &act), act };
-        self.handle(host, Event::Command(Command::Coordinate { ticket, request, wait_for: wait }));
+        self.handle(host, Event::Command(Command::Coordinate { caller_id: ticket, request, wait_for: wait }));
         ticket
     }
 

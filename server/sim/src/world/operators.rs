@@ -279,7 +279,7 @@ impl World {
                 if can_update && rng.chance(0.7) { Edit::UpdateInPlace(new) } else { Edit::Put(new) }
             }
             35..60 => {
-                let intent = match catalog.intents.get(&target) {
+                let intent = match catalog.stop_intents.get(&target) {
                     Some(_) => None,
                     None if rng.chance(0.5) => Some(Intent::Stopped),
                     None => Some(Intent::Disabled("not now".to_owned())),
@@ -318,7 +318,7 @@ impl World {
         self.operators.tickets += 1;
         let ticket = self.operators.tickets;
         self.log(|| format!("n{host} is asked: {directive:?}"));
-        self.handle(host, Event::Command(Command::Direct { ticket, directive }));
+        self.handle(host, Event::Command(Command::Direct { caller_id: ticket, directive }));
     }
 
     /// Connects the participants on a host to its newly started agent.

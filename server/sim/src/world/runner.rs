@@ -496,7 +496,7 @@ impl World {
         self.record_instance_end(&request.act);
         self.runners.next += 1;
         let (ticket, patience) = (FIRST_TICKET + self.runners.next, WaitUntil::Answer);
-        self.handle(to, Event::Command(Command::Coordinate { ticket, request, wait_for: patience }));
+        self.handle(to, Event::Command(Command::Coordinate { caller_id: ticket, request, wait_for: patience }));
     }
 
     /// Reports an event to the agent that started the process, if that agent still runs.

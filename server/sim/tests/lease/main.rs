@@ -27,7 +27,7 @@
 //! - **Messages** of the quorum layer, updates from consensus and notices of a stable view arrive at once, unless the
 //!   bounds allow them to be late. Both ends notice the failure of a link at once.
 //! - **Heartbeats** are sent with each tick and each new lease. They arrive at once, except for a late or an extra one.
-//!   Their leases and votes count from the time of sending, by the core's own `Pulse`: a delayed answer can only give a
+//!   Their leases and votes count from the time of sending, by the core's own `Liveness`: a delayed answer can only give a
 //!   shorter lease. The other rules of `Channels`, such as withholding leases and votes from a peer that was silent for
 //!   a while, are omitted. So the model sends more, never less.
 //! - **Clocks** all run at one rate, in whole ticks, though timers between ticks fire on time. `shorten_for_drift` handles

@@ -20,7 +20,7 @@
 //!   bounded. Newcomers never interrupt a transition, and the wait for a node that was never reached never ends,
 //!   because both take time.
 //! - **Channels and links** below integration are given to it as facts. The simulator checks those layers.
-//! - **Updates** (`News`: reports, the views they refer to, the other end of a new link, which peers count as reached,
+//! - **Updates** (`Update`: reports, the views they refer to, the other end of a new link, which peers count as reached,
 //!   the batch) arrive at once, except for as many as the bounds allow to be late. Nodes still disagree about each
 //!   other until they have noticed the same failures. The simulator checks how that affects the map.
 //! - **Faults** and incarnations are bounded. States beyond the bounds are not explored.

@@ -35,7 +35,7 @@ fn stage(store: &Store, index: u64, id: u64, number: u64, piece: &[u8]) -> std::
 }
 
 fn activate(store: &Store, index: u64, id: u64) -> std::io::Result<()> {
-    run(store, index, Command::Activate { id, own: true }).map(drop)
+    run(store, index, Command::Activate { id, is_same_cluster: true }).map(drop)
 }
 
 fn backup(store: &Store) -> crate::Pieces {

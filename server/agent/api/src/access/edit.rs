@@ -114,7 +114,7 @@ fn check_size(before: &AccessState, next: &AccessState) -> Result<(), ApiError> 
     let sizes: [(_, Size, _); 3] = [
         ("access keys", |state| state.keys.len(), MAX_ENTRIES),
         ("spaces", |state| state.rules.spaces.len(), MAX_ENTRIES),
-        ("bytes of the access rules", |state| records::rules_out(&state.rules).encoded_len(), MAX_RULES_BYTES),
+        ("bytes of the access rules", |state| records::rules_to_pb(&state.rules).encoded_len(), MAX_RULES_BYTES),
     ];
     match sizes.into_iter().find(|(_, size, limit)| size(next) > size(before).max(*limit)) {
         Some((resource, _, limit)) => Err(ApiError::LimitReached { resource, limit: Some(limit) }),

@@ -86,7 +86,7 @@ impl AccessService for Handlers {
                 .flat_map(|account| account.groups.clone())
                 .collect(),
             may: state.rights(&subject).iter().map(ToString::to_string).collect(),
-            mode: records::mode_out(caller.gate.mode(&state)),
+            mode: records::mode_to_pb(caller.gate.mode(&state)),
             trial_end_time: state.trial.map(|trial| map::timestamp(trial.end)),
             expire_time: key.map(|key| map::timestamp(key.expires)),
         }))
@@ -98,9 +98,9 @@ impl AccessService for Handlers {
         Ok(Response::new(GetAccessResponse {
             header: caller.header(),
             revision: state.revision,
-            mode: records::mode_out(caller.gate.mode(&state)),
+            mode: records::mode_to_pb(caller.gate.mode(&state)),
             trial_end_time: state.trial.map(|trial| map::timestamp(trial.end)),
-            rules: Some(records::rules_out(&state.rules)),
+            rules: Some(records::rules_to_pb(&state.rules)),
             keys: state.keys.iter().map(key_message).collect(),
         }))
     }
@@ -166,7 +166,7 @@ impl AccessService for Handlers {
         Ok(Response::new(SetAccessModeResponse {
             header: caller.header(),
             revision: state.revision,
-            mode: records::mode_out(caller.gate.mode(&state)),
+            mode: records::mode_to_pb(caller.gate.mode(&state)),
             trial_end_time: state.trial.map(|trial| map::timestamp(trial.end)),
         }))
     }

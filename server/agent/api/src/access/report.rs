@@ -54,5 +54,5 @@ pub(super) async fn collect_reports(context: &Context) -> GetAccessReportRespons
     }
     merged.truncated |= kinds.len() > MAX_KINDS;
     let refused = kinds.into_values().take(MAX_KINDS).collect();
-    GetAccessReportResponse { header: context.header(), refused, draft: Some(records::rules_out(&draft)), ..merged }
+    GetAccessReportResponse { header: context.header(), refused, draft: Some(records::rules_to_pb(&draft)), ..merged }
 }

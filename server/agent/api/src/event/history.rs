@@ -98,7 +98,7 @@ fn record_message(record: &Record, filter: &PathFilter, sees_rules: bool) -> His
         Kind::Eviction(HistoryEviction { node_name: name.to_string(), evicted, reason: reason.to_owned() })
     };
     let kind = match &record.kind {
-        RecordKind::View { id, members, came, went, causes } => Kind::View(HistoryView {
+        RecordKind::View { id, members, joined: came, departed: went, causes } => Kind::View(HistoryView {
             view_id: Some(map::view_id(id)),
             member_count: *members,
             came: names(came),

@@ -59,19 +59,22 @@ async fn power_off(caller: &Caller, node: NodeName, level: u32) -> Result<(), Ap
         _ if level as usize > levels => {
             return Err(ApiError::bad_request("level", format!("{} has only the levels 1 to {levels}", target.name)));
         }
-        _ if !catalog.maintained.is_empty() => ("maintenance", "end the maintenance first"),
-        _ if !catalog.fencing.tests.is_empty() => TEST_IN_PROGRESS,
+        _ if !catalog.in_maintenance.is_empty() => ("maintenance", "end the maintenance first"),
+        _ if !catalog.fencing.test_targets.is_empty() => TEST_IN_PROGRESS,
         DepartureVerdict::KeepsQuorum(_) if config.nodes().into_iter().any(is_absent) => {
             ("absent", "all nodes with a fence agent must be members, so that the test notices a wrong one going off")
         }
         DepartureVerdict::KeepsQuorum(_) => {
             caller.change_fencing(database.epoch, vec![FenceChange::BeginTest(target.clone(), level)]).await?;
-            if caller.latest_database().await?.rules.catalog.fencing.tests.iter().all(|tested| *tested == target) {
+            if caller.latest_database().await?.rules.catalog.fencing.test_targets.iter().all(|tested| *tested == target)
+            {
                 return Ok(());
             }
             TEST_IN_PROGRESS
         }
-        DepartureVerdict::Undecided | DepartureVerdict::Unknown => ("transition", "the cluster is changing: try again"),
+        DepartureVerdict::ClusterChanging | DepartureVerdict::NoLocalQuorum => {
+            ("transition", "the cluster is changing: try again")
+        }
         DepartureVerdict::EndsQuorum(_) | DepartureVerdict::Harmless => {
             ("ends_quorum", "the cluster would have no quorum without the node")
         }

@@ -230,7 +230,7 @@ async fn wait_until_queued(
             Some(LockQueued {
                 ahead: name.ahead(session)?,
                 holder_session_ids: name.holders.keys().take(MAX_LISTED_HOLDERS).map(ToString::to_string).collect(),
-                delayed: state.is_delayed(Some(name)),
+                delayed: state.is_reserved(Some(name)),
             })
         };
         if let Ok((Some(queued), revision)) = system.read_state(false, read).await {

@@ -78,7 +78,7 @@ async fn get(caller: &Caller, request: GetLockRequest) -> Result<GetLockResponse
     let read = move |access: NodeReader<'_>| {
         let Some(state) = access.state() else { return Ok(GetLockResponse::default()) };
         let name = state.name(lock_path.as_str());
-        let delayed = state.is_delayed(name);
+        let delayed = state.is_reserved(name);
         let reserved_for = access.reserved_for(&lock_path).and_then(duration);
         let Some(name) = name else {
             return Ok(GetLockResponse { delayed, reserved_for, ..GetLockResponse::default() });

@@ -102,7 +102,7 @@ impl RecoveryRpc {
             }
             let change = CatalogChange {
                 expected_revision: catalog.revision,
-                edits: edits.iter().map(consensus::edit_out).collect(),
+                edits: edits.iter().map(consensus::edit_to_pb).collect(),
             };
             // The shifts are optional: without a primary, the plan does not say which instances would move.
             let forecast = match self.forecast(RecoveryRequest::Plan(change)).await {

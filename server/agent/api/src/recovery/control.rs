@@ -120,7 +120,7 @@ impl RecoveryRpc {
                 state: "maintenance",
                 text: "services in maintenance would not stop: end the maintenance first",
             });
-        } else if !catalog.fencing.tests.is_empty() {
+        } else if !catalog.fencing.test_targets.is_empty() {
             return Err(ApiError::ClusterState {
                 state: "testing",
                 text: "a power-off test is under way: wait for its end",
@@ -133,13 +133,13 @@ impl RecoveryRpc {
 
     /// Returns whether a maintenance covers more than nodes on which nothing runs.
     async fn has_instances_in_maintenance(&self, catalog: &Catalog) -> Result<bool, ApiError> {
-        if catalog.maintained.is_empty() {
+        if catalog.in_maintenance.is_empty() {
             return Ok(false);
         }
         let instances = self.status().await?.instances;
         let live = instances.iter().filter(|instance| instance.state() != InstanceState::Failed);
         let is_empty_node = |scope: &Scope| matches!(scope, Scope::Node(node) if live.clone().all(|instance| instance.node_name != node.as_str()));
-        Ok(!catalog.unsupervised.is_empty() || !catalog.maintained.keys().all(is_empty_node))
+        Ok(!catalog.unsupervised.is_empty() || !catalog.in_maintenance.keys().all(is_empty_node))
     }
 
     async fn set_intent(&self, field: &'static str, name: &str, change: IntentChange) -> Result<u64, ApiError> {
@@ -186,7 +186,7 @@ impl RecoveryRpc {
             if let (Scope::Service(name), Some(_)) = (scope, &reason) {
                 rights::check_maintenance(&self.0, catalog, name)?;
             }
-            let is_unchanged = catalog.maintained.get(scope) == reason.as_ref();
+            let is_unchanged = catalog.in_maintenance.get(scope) == reason.as_ref();
             if is_unchanged { Ok(Vec::new()) } else { Ok(vec![Edit::Maintain(scope.clone(), reason.clone())]) }
         };
         self.edit(decide).await
@@ -257,7 +257,7 @@ impl IntentChange {
         if !catalog.services.contains_key(name) {
             return Err(ApiError::ServiceNotFound { name: name.to_string() });
         }
-        let current = catalog.intents.get(name);
+        let current = catalog.stop_intents.get(name);
         if let (Self::Start | Self::Stop, Some(Intent::Disabled(_))) = (self, current) {
             return Err(ApiError::ClusterState { state: "disabled", text: "the service is disabled: enable it first" });
         }

@@ -92,7 +92,7 @@ impl RecoveryRpc {
         let catalog = &database.rules.catalog;
         let levels = catalog.levels();
         let defined = |service: &Arc<quorate_core::types::service::Service>| {
-            let (intent, reason) = match catalog.intents.get(&service.name) {
+            let (intent, reason) = match catalog.stop_intents.get(&service.name) {
                 None => (ServiceIntent::Run, String::new()),
                 Some(Intent::Stopped) => (ServiceIntent::Stopped, String::new()),
                 Some(Intent::Disabled(reason)) => (ServiceIntent::Disabled, reason.clone()),
@@ -125,7 +125,7 @@ impl RecoveryRpc {
             services,
             next_page_token,
             drained: catalog.drained.iter().map(drained).collect(),
-            maintenance: catalog.maintained.iter().map(maintenance_message).collect(),
+            maintenance: catalog.in_maintenance.iter().map(maintenance_message).collect(),
         })
     }
 

@@ -3,7 +3,7 @@
 use std::{ops::RangeInclusive, time::Duration};
 
 use futures_util::{Stream, stream::try_unfold};
-use quorate_agent_runtime::{driver::Participation, recovery_status::phase_out};
+use quorate_agent_runtime::{driver::Participation, recovery_status::phase_to_pb};
 use quorate_core::{
     access::{Need, Right},
     recovery::{ParticipantCall, ParticipantSpec},
@@ -96,9 +96,9 @@ impl ParticipantStream {
 fn call_message(call: &ParticipantCall) -> AgentMessage {
     match call {
         ParticipantCall::Phase { epoch, phase } => {
-            AgentMessage::Order(PhaseOrder { epoch: epoch.0, phase: phase_out(*phase).into() })
+            AgentMessage::Order(PhaseOrder { epoch: epoch.0, phase: phase_to_pb(*phase).into() })
         }
-        ParticipantCall::Isolated { phase } => AgentMessage::Isolated(Isolated { phase: phase_out(*phase).into() }),
+        ParticipantCall::Isolated { phase } => AgentMessage::Isolated(Isolated { phase: phase_to_pb(*phase).into() }),
     }
 }
 

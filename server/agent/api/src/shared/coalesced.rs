@@ -19,7 +19,7 @@ impl<Q, A: Clone> Default for Coalesced<Q, A> {
 }
 
 impl<Q: PartialEq, A: Clone> Coalesced<Q, A> {
-    /// Returns the response to `key`. Calls `ask` unless other callers already wait for the same response.
+    /// Returns the response to `key`. Calls `send` unless other callers already wait for the same response.
     pub fn request(&self, key: Q, send: impl FnOnce() -> BoxFuture<'static, A>) -> Shared<BoxFuture<'static, A>> {
         let mut last = lock(&self.0);
         let same = last.as_ref().filter(|(known, _)| *known == key);

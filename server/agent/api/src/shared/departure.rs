@@ -74,7 +74,7 @@ impl Context {
                 (access.departure_verdict(&name, kind, &unable_to_vote), is_first(access, queue_session))
             };
             match (self.handle.inspect(read).await?, self.handle.readiness().stale) {
-                ((DepartureVerdict::Unknown, _), Some(reason)) => Err(ApiError::EvictionWithoutQuorum(reason)),
+                ((DepartureVerdict::NoLocalQuorum, _), Some(reason)) => Err(ApiError::EvictionWithoutQuorum(reason)),
                 (verdict, _) => Ok(verdict),
             }
         };

@@ -39,7 +39,7 @@ pub struct ObjectWatch<T> {
 }
 
 impl<T: Clone + PartialEq + Send + Sync + 'static> ObjectWatch<T> {
-    /// Creates a watch of the state that `look` reads. The state is read again after each change that `is_relevant`
+    /// Creates a watch of the state that `read` returns. The state is read again after each change that `is_relevant`
     /// accepts. `interest` must cover these changes.
     ///
     /// # Errors

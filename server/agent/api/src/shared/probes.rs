@@ -22,7 +22,7 @@ impl Context {
                 continue;
             }
             let mut suspects = before.fencing.suspect_nodes(name);
-            let reason = if before.is_unmanaged(name) {
+            let reason = if before.is_movable_by_hand(name) {
                 "it is in maintenance, and may have been moved by hand: end the maintenance first".to_owned()
             } else if let Some(node) =
                 suspects.find(|node| view.as_ref().is_some_and(|view| view.member(node).is_none()))

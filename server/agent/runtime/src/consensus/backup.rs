@@ -42,7 +42,7 @@ pub fn write(backup: &Backup, values: pb::BackupValues, stale: bool) -> Vec<u8> 
         cluster_uid: uid.0.to_vec(),
         made_unix_millis: created.0,
         program_version: program.clone(),
-        database: Some(records::database_out(database)),
+        database: Some(records::database_to_pb(database)),
         values: Some(values),
         stale,
     };
@@ -76,7 +76,10 @@ pub fn without_accounts(head: &[u8]) -> Result<Vec<u8>, BackupError> {
     let mut access = AccessState { revision: current.revision, ..AccessState::default() };
     access.rules.spaces = current.rules.spaces.clone();
     backup.database.rules.access = access.into();
-    Ok(quorate_backup::encode_head(&pb::Backup { database: Some(records::database_out(&backup.database)), ..message }))
+    Ok(quorate_backup::encode_head(&pb::Backup {
+        database: Some(records::database_to_pb(&backup.database)),
+        ..message
+    }))
 }
 
 /// Returns the log entries that restore a backup file, to be proposed in order. `own`: the backup is of this same

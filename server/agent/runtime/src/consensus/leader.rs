@@ -63,7 +63,7 @@ impl LeaderHandler {
         let database = self.database();
         let mut piece = pb::DatabasePiece { revision: database.revision, ..pb::DatabasePiece::default() };
         if revision == 0 || revision == database.revision {
-            let bytes = records::database_out(&database).encode_to_vec();
+            let bytes = records::database_to_pb(&database).encode_to_vec();
             let from = usize::try_from(offset).unwrap_or(usize::MAX).min(bytes.len());
             piece.total = bytes.len() as u64;
             piece.bytes = bytes[from..(from + PIECE_BYTES).min(bytes.len())].to_vec();

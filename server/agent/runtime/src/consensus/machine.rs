@@ -195,7 +195,7 @@ impl StateMachine {
         };
         // Nothing else has changed when the disk fails here: the piece is applied once more.
         if piece.values {
-            self.apply_values(index, wall, Command::Activate { id: piece.restore_id, own: piece.own })?;
+            self.apply_values(index, wall, Command::Activate { id: piece.restore_id, is_same_cluster: piece.own })?;
         }
         self.restore.bytes.clear();
         self.restore.next_number += 1;
@@ -223,7 +223,7 @@ impl Machine for StateMachine {
         }
         let unknown = |error: records::RecordError| {
             tracing::error!("the log has a change that this version does not know, so upgrade the agent: {error}");
-            records::applied_out(Applied::Unknown)
+            records::applied_to_pb(Applied::Unknown)
         };
         let message = match pb::Change::decode(change) {
             Ok(message) => message,
@@ -232,30 +232,30 @@ impl Machine for StateMachine {
         let rules = &self.database.rules.access;
         // The order of the log decides which access rules apply to a change (A6).
         if message.author.as_ref().is_some_and(|author| author.rules_revision < rules.revision) {
-            return Ok(records::applied_out(Applied::Outdated(rules.revision)));
+            return Ok(records::applied_to_pb(Applied::Outdated(rules.revision)));
         }
         let writer = message.author.as_ref().filter(|_| rules.revision > 0);
         let writer = writer.map(|author| (author.account.as_str().into(), rules.limits(&author.account)));
         let wall = WallTime(message.unix_millis);
         Ok(match message.kind {
-            Some(Kind::Audit(audit)) => records::applied_out(self.apply_audit(audit.notes)),
-            Some(Kind::StagedValues(piece)) => records::applied_out(self.stage_values(index, wall, &piece)?),
-            Some(Kind::Restore(piece)) => records::applied_out(self.apply_restore_piece(index, wall, &piece)?),
+            Some(Kind::Audit(audit)) => records::applied_to_pb(self.apply_audit(audit.notes)),
+            Some(Kind::StagedValues(piece)) => records::applied_to_pb(self.stage_values(index, wall, &piece)?),
+            Some(Kind::Restore(piece)) => records::applied_to_pb(self.apply_restore_piece(index, wall, &piece)?),
             Some(Kind::Registry(change)) => {
                 self.registry.apply(change, &mut self.database, wall, message.author.map(access::author))
             }
             Some(Kind::ValuesCleanup(cleanup)) => {
                 let cleanup = wire::values::cleanup(cleanup);
-                records::values_out(&self.apply_values(index, wall, Command::Cleanup(&cleanup))?)
+                records::values_to_pb(&self.apply_values(index, wall, Command::Cleanup(&cleanup))?)
             }
             Some(Kind::Values(change)) => match wire::values::change(change) {
                 Ok(mut change) => {
                     change.writer = writer;
-                    records::values_out(&self.apply_values(index, wall, Command::Change(&change))?)
+                    records::values_to_pb(&self.apply_values(index, wall, Command::Change(&change))?)
                 }
                 Err(error) => unknown(error.into()),
             },
-            _ => self.apply_change(message).map_or_else(unknown, records::applied_out),
+            _ => self.apply_change(message).map_or_else(unknown, records::applied_to_pb),
         })
     }
 
@@ -263,7 +263,7 @@ impl Machine for StateMachine {
         let restore = Some(self.restore.clone());
         let (values_index, values_revision) = self.values_position;
         let registry = self.registry.snapshot();
-        pb::Database { restore, registry, values_index, values_revision, ..records::database_out(&self.database) }
+        pb::Database { restore, registry, values_index, values_revision, ..records::database_to_pb(&self.database) }
             .encode_to_vec()
     }
 
@@ -327,7 +327,7 @@ mod tests {
             let change = pb::Change { unix_millis: 1, author, kind: Some(kind) };
             records::applied(&machine.apply(index, &change.encode_to_vec()).unwrap())
         };
-        let rules = Kind::Access(access::state_out(&AccessState { revision: 1, ..AccessState::default() }));
+        let rules = Kind::Access(access::state_to_pb(&AccessState { revision: 1, ..AccessState::default() }));
         let edits = vec![pb::ValueEdit { path: "a".into(), value: Some(Vec::new()), lease: 0 }];
         let setting = Kind::VoterGrace(pb::VoterGrace { millis: 5000 });
         assert_eq!(apply(1, 0, rules), Ok(Applied::Done));

@@ -44,7 +44,7 @@ use tokio_util::task::AbortOnDropHandle;
 use self::leader::LeaderHandler;
 pub use self::{
     machine::StateMachine,
-    records::{edit, edit_out},
+    records::{edit, edit_to_pb},
     request::{Proposal, fetch},
 };
 use crate::{
@@ -395,7 +395,7 @@ async fn run_order(
         Order::Propose { number, change } => {
             let (consensus, facts) = (consensus.clone(), facts.clone());
             tokio::spawn(async move {
-                let response = consensus.propose(records::change_out(&change)).await;
+                let response = consensus.propose(records::change_to_pb(&change)).await;
                 let applied = response.ok().and_then(|bytes| records::applied(&bytes).ok());
                 let _ = facts.send(Fact::Done { number, applied }).await;
             });

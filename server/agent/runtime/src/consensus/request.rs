@@ -22,7 +22,7 @@ pub struct Proposal {
 
 impl From<&Change> for Proposal {
     fn from(change: &Change) -> Self {
-        Self { entry: records::change_out(change), is_preparation: matches!(change.kind, ChangeKind::Features(_)) }
+        Self { entry: records::change_to_pb(change), is_preparation: matches!(change.kind, ChangeKind::Features(_)) }
     }
 }
 

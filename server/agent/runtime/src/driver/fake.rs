@@ -197,7 +197,7 @@ async fn serve(state: Arc<Mutex<State>>, mut requests: mpsc::Receiver<Request>, 
             | Request::Site(_)
             | Request::Inspect(_) => unreachable!("nothing of quorum is faked"),
             // There is no leader.
-            Request::SendRequest { .. } => {}
+            Request::Send { .. } => {}
             Request::Nodes { names: None, reply } => drop(reply.send(state.nodes.clone())),
             Request::Nodes { names: Some(names), reply } => {
                 state.fetches += 1;

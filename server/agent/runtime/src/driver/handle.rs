@@ -82,7 +82,7 @@ pub(super) enum Request {
     /// Get the level of the node's distrust of its own timers.
     Distrust { reply: oneshot::Sender<u32> },
     /// Send a request to a node, or to the leader.
-    SendRequest { to: Option<NodeName>, request: requests::Request, reply: oneshot::Sender<Reply> },
+    Send { to: Option<NodeName>, request: requests::Request, reply: oneshot::Sender<Reply> },
     /// Get the database, if this node keeps its copy up to date. With `allows_stale`, any copy will do.
     Database { allows_stale: bool, reply: oneshot::Sender<Option<Database>> },
     /// Form the cluster anew.
@@ -207,7 +207,7 @@ impl Handle {
             (request, _) => {
                 let (reply, response) = oneshot::channel();
                 let stopping = || RequestError::NotDone(Obstacle::Stopping);
-                self.requests.send(Request::SendRequest { to, request, reply }).await.map_err(|_| stopping())?;
+                self.requests.send(Request::Send { to, request, reply }).await.map_err(|_| stopping())?;
                 // The driver may have passed the request on before it stopped.
                 response.await.unwrap_or(Err(if is_change { RequestError::OutcomeUnknown } else { stopping() }))
             }

@@ -159,7 +159,7 @@ pub struct Driver<T> {
     /// The log index at which the last logged set of voters took effect.
     voters_index: u64,
     commands: HashMap<u64, oneshot::Sender<Result<Outcome, HandleError>>>,
-    /// Pending requests to other nodes, by ticket.
+    /// Pending requests to other nodes, by caller id.
     sent_requests: HashMap<u64, oneshot::Sender<Reply>>,
     recovery: RecoveryState,
     /// Requests about sessions, names and barriers.
@@ -324,9 +324,9 @@ impl<T: Connections> Driver<T> {
             }
             Some(event) = self.recovery.next_event() => self.handle(event),
             Some(request) = self.requests.recv() => self.on_request(request),
-            Some(ticket) = self.cancellations.recv() => {
-                if self.coordination_calls.remove(&ticket).is_some() {
-                    self.handle(Event::Command(Command::Cancel { ticket }));
+            Some(caller_id) = self.cancellations.recv() => {
+                if self.coordination_calls.remove(&caller_id).is_some() {
+                    self.handle(Event::Command(Command::Cancel { caller_id }));
                 }
             }
         }
@@ -443,8 +443,8 @@ impl<T: Connections> Driver<T> {
                 self.logger.write(&event);
                 self.metrics.record_log_event(&event);
             }
-            Effect::Reply { ticket, outcome } => {
-                if let Some(reply) = self.commands.remove(&ticket) {
+            Effect::Reply { caller_id, outcome } => {
+                if let Some(reply) = self.commands.remove(&caller_id) {
                     let _ = reply.send(Ok(outcome));
                 }
             }
@@ -452,15 +452,15 @@ impl<T: Connections> Driver<T> {
             Effect::Serve { from, number, body } => self.receive_request(&body, Requester::Node { name: from, number }),
             Effect::Process(order) => self.send_process_order(order),
             Effect::Call { id, call } => self.recovery.call(id, call),
-            Effect::DirectiveResult { ticket, outcome } => self.on_directive_result(ticket, outcome),
-            Effect::Response { ticket, result } => self.receive_reply(ticket, result),
-            Effect::CoordinationReply { ticket, reply, last } => {
+            Effect::DirectiveResult { caller_id, outcome } => self.on_directive_result(caller_id, outcome),
+            Effect::Response { caller_id, result } => self.receive_reply(caller_id, result),
+            Effect::CoordinationReply { caller_id, reply, last } => {
                 // The channel has room for all replies that a request can have.
-                if let Some(replies) = self.coordination_calls.get(&ticket) {
+                if let Some(replies) = self.coordination_calls.get(&caller_id) {
                     let _ = replies.try_send(reply);
                 }
                 if last {
-                    self.coordination_calls.remove(&ticket);
+                    self.coordination_calls.remove(&caller_id);
                 }
             }
             Effect::Outdated { newest } => self.fatal_exit = Some(DriverExit::Outdated { newest }),
@@ -495,22 +495,22 @@ impl<T: Connections> Driver<T> {
                 nodes.iter_mut().for_each(|node| self.add_refusal_reasons(node));
                 let _ = reply.send(nodes);
             }
-            Request::SendRequest { to, request, reply } => self.send_request(to, request, reply),
+            Request::Send { to, request, reply } => self.send_request(to, request, reply),
             Request::Database { allows_stale, reply }
                 if self.node.has_current_database() || allows_stale && self.node.has_copy() =>
             {
                 self.consensus.copy_database(reply)
             }
             Request::Database { reply, .. } => drop(reply.send(None)),
-            Request::Refound { reply } => self.start_command(reply, |ticket| Command::Refound { ticket }),
+            Request::Refound { reply } => self.start_command(reply, |caller_id| Command::Refound { caller_id }),
             Request::Distrust { reply } => drop(reply.send(self.node.distrust())),
             Request::History { cursor, reply } => drop(reply.send(self.event_log.list(cursor, self.node.history()))),
             Request::Subscribe { cursor, reply } => {
                 let _ = reply.send(self.event_log.subscribe(cursor, self.node.view(), self.node.history()));
             }
-            Request::Coordinate { request_id: ticket, request, wait_for, replies } => {
-                self.coordination_calls.insert(ticket, replies);
-                self.handle(Event::Command(Command::Coordinate { ticket, request: *request, wait_for }));
+            Request::Coordinate { request_id: caller_id, request, wait_for, replies } => {
+                self.coordination_calls.insert(caller_id, replies);
+                self.handle(Event::Command(Command::Coordinate { caller_id, request: *request, wait_for }));
             }
             Request::Inspect(read) => {
                 let (database, values) = (self.consensus.disk_stats(), self.consensus.values_usage());
@@ -539,9 +539,11 @@ impl<T: Connections> Driver<T> {
                 self.handle(Event::Command(Command::Leave));
             }
             Request::Evict { name, reason, reply } => {
-                self.start_command(reply, |ticket| Command::Evict { name, reason, ticket });
+                self.start_command(reply, |caller_id| Command::Evict { name, reason, caller_id });
             }
-            Request::Readmit { name, reply } => self.start_command(reply, |ticket| Command::Readmit { name, ticket }),
+            Request::Readmit { name, reply } => {
+                self.start_command(reply, |caller_id| Command::Readmit { name, caller_id })
+            }
         }
     }
 
@@ -567,10 +569,10 @@ impl<T: Connections> Driver<T> {
             let _ = reply.send(Err(HandleError::Busy { limit: MAX_PENDING_COMMANDS }));
             return;
         }
-        let ticket = self.next_request_id;
+        let caller_id = self.next_request_id;
         self.next_request_id += 1;
-        self.commands.insert(ticket, reply);
-        self.handle(Event::Command(command(ticket)));
+        self.commands.insert(caller_id, reply);
+        self.handle(Event::Command(command(caller_id)));
     }
 }
 

@@ -10,7 +10,7 @@ use quorate_agent_transport::Connections;
 use quorate_core::{
     Command, Event,
     recovery::{
-        Directive, DirectiveError, FailureKind, ForecastInput, MAX_PARTICIPANTS, ParticipantCall, ProcessOrder,
+        Directive, DirectiveError, FailureKind, ForecastScenario, MAX_PARTICIPANTS, ParticipantCall, ProcessOrder,
         TicketRights,
     },
     types::{Epoch, Instant, NodeName, ServiceName, Slot},
@@ -234,7 +234,7 @@ impl<T: Connections> Driver<T> {
         let ticket = self.next_request_id;
         self.next_request_id += 1;
         self.recovery.directives.insert(ticket, requester);
-        self.handle(Event::Command(Command::Direct { ticket, directive }));
+        self.handle(Event::Command(Command::Direct { caller_id: ticket, directive }));
     }
 
     /// Replies with the outcome of a directive.
@@ -268,9 +268,12 @@ impl<T: Connections> Driver<T> {
     }
 
     /// Responds with the instances that would move, if the forecast input is valid.
-    fn serve_forecast(&mut self, requester: Requester, input: Option<ForecastInput>) {
+    fn serve_forecast(&mut self, requester: Requester, input: Option<ForecastScenario>) {
         let shifts = input.and_then(|input| self.node.forecast(self.clock.now(), &input));
-        self.respond(requester, shifts.map(|shifts| Kind::Shifts(recovery_status::shifts_out(shifts).encode_to_vec())));
+        self.respond(
+            requester,
+            shifts.map(|shifts| Kind::Shifts(recovery_status::shifts_to_pb(shifts).encode_to_vec())),
+        );
     }
 
     /// Reads the output of services on this node, and responds with it.
@@ -318,7 +321,7 @@ impl<T: Connections> Driver<T> {
         let Some((status, (epoch, revision))) = layer.status(self.clock.now().at).zip(layer.revision()) else {
             return (None, 0);
         };
-        let recovery = recovery_status::recovery_out(&status, self.node.name().to_string()).encode_to_vec();
+        let recovery = recovery_status::recovery_to_pb(&status, self.node.name().to_string()).encode_to_vec();
         let snapshot = pb::RecoverySnapshot { revision: recovery_status::revision(epoch, revision), recovery };
         (Some(Kind::Status(snapshot)), status.units.len())
     }

@@ -52,7 +52,7 @@ impl<T: Connections> Driver<T> {
         let ticket = self.next_request_id;
         self.next_request_id += 1;
         self.sent_requests.insert(ticket, reply);
-        self.handle(Event::Command(Command::SendRequest { ticket, to, body: encode_request(request) }));
+        self.handle(Event::Command(Command::SendRequest { caller_id: ticket, to, body: encode_request(request) }));
     }
 
     pub(super) fn receive_reply(&mut self, ticket: u64, delivery: Result<Vec<u8>, DeliveryError>) {

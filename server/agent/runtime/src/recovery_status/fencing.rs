@@ -10,7 +10,7 @@ use quorate_core::{
 };
 use quorate_proto::v1;
 
-pub(super) fn node_out(from: &NodeFencing) -> v1::NodeFencing {
+pub(super) fn node_to_pb(from: &NodeFencing) -> v1::NodeFencing {
     let stage = match from.stage {
         FenceStage::Member => v1::FenceStage::Member,
         FenceStage::Absent => v1::FenceStage::Absent,
@@ -25,18 +25,18 @@ pub(super) fn node_out(from: &NodeFencing) -> v1::NodeFencing {
         levels: level_messages(&from.levels),
         executor: from.executor.as_ref().map(ToString::to_string).unwrap_or_default(),
         delay: from.delay.try_into().ok(),
-        checks: from.checks.iter().map(check_out).collect(),
+        checks: from.checks.iter().map(check_to_pb).collect(),
         watchdog: from.watchdog.as_ref().map(|(name, armed)| v1::WatchdogStatus {
             device: name.to_string(),
             timeout: armed.and_then(|armed| armed.term.timeout.try_into().ok()),
             weak: armed.is_some_and(|armed| armed.is_weak),
         }),
         problems: from.problems.clone(),
-        last_proof: from.proof.as_ref().map(proof_out),
+        last_proof: from.proof.as_ref().map(proof_to_pb),
     }
 }
 
-fn check_out(from: &DeviceCheck) -> v1::FenceCheck {
+fn check_to_pb(from: &DeviceCheck) -> v1::FenceCheck {
     let (result, reason) = match &from.result {
         None => (v1::FenceCheckResult::Pending, ""),
         Some(FenceResult::On) => (v1::FenceCheckResult::On, ""),
@@ -51,7 +51,7 @@ fn check_out(from: &DeviceCheck) -> v1::FenceCheck {
     }
 }
 
-fn proof_out(from: &ProofRecord) -> v1::FenceProof {
+fn proof_to_pb(from: &ProofRecord) -> v1::FenceProof {
     let kind = match from.proof {
         Proof::Devices(_) => v1::FenceProofKind::Device,
         Proof::Watchdog => v1::FenceProofKind::Watchdog,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use prost::Message;
 use quorate_agent_wire::{
     WireError,
-    parts::{token, token_out},
+    parts::{token, token_to_pb},
     values,
 };
 use quorate_core::{
@@ -124,15 +124,15 @@ fn malformed(error: impl std::fmt::Display) -> RequestError {
 fn encode_values_request(request: ValuesRequest, author: Option<pb::Author>) -> pb::ValuesRequest {
     use values_request::Kind;
     let (kind, held) = match request {
-        ValuesRequest::Change(Change { change, held }) => (Kind::Change(values::change_out(&change)), held),
-        ValuesRequest::Read(query) => (Kind::Read(values::query_out(query)), Vec::new()),
+        ValuesRequest::Change(Change { change, held }) => (Kind::Change(values::change_to_pb(&change)), held),
+        ValuesRequest::Read(query) => (Kind::Read(values::query_to_pb(query)), Vec::new()),
         ValuesRequest::ChangesAfter(ChangesAfter(revision)) => (Kind::AfterRevision(revision), Vec::new()),
         ValuesRequest::Lease(query) => (Kind::Lease(query), Vec::new()),
         ValuesRequest::HasSpace(HasSpace) => (Kind::HasSpace(true), Vec::new()),
         ValuesRequest::LogEnd(LogEnd) => (Kind::LogEnd(true), Vec::new()),
     };
     let held =
-        held.into_iter().map(|(path, token)| pb::HeldName { path: path.to_string(), token: Some(token_out(token)) });
+        held.into_iter().map(|(path, token)| pb::HeldName { path: path.to_string(), token: Some(token_to_pb(token)) });
     pb::ValuesRequest { held: held.collect(), kind: Some(kind), author }
 }
 
@@ -161,10 +161,10 @@ fn encode_values_response(response: ValuesResponse) -> pb::ValuesAnswer {
         ValuesResponse::Change(Outcome::Limit(Limit::Values)) => (0, Kind::FullCount(MAX_VALUES)),
         ValuesResponse::Change(Outcome::Limit(Limit::Bytes)) => (0, Kind::FullBytes(MAX_TOTAL_BYTES)),
         ValuesResponse::Change(Outcome::Limit(Limit::Disk)) => (0, Kind::FullBytes(0)),
-        ValuesResponse::Change(outcome) => (0, Kind::Outcome(values::outcome_out(&outcome))),
-        ValuesResponse::Read(Ok(page)) => (page.revision, Kind::Page(values::page_out(&page))),
+        ValuesResponse::Change(outcome) => (0, Kind::Outcome(values::outcome_to_pb(&outcome))),
+        ValuesResponse::Read(Ok(page)) => (page.revision, Kind::Page(values::page_to_pb(&page))),
         ValuesResponse::Read(Err(RevisionUnavailable { oldest, newest })) => (newest, Kind::OldestRevision(oldest)),
-        ValuesResponse::ChangesAfter(since) => (0, Kind::News(values::changes_out(since))),
+        ValuesResponse::ChangesAfter(since) => (0, Kind::News(values::changes_to_pb(since))),
         ValuesResponse::Lease((revision, times)) => {
             let [ttl_millis, remaining_millis] =
                 times.map_or([0; 2], |times| [times.ttl, times.remaining].map(values::millis));

@@ -137,7 +137,7 @@ impl<M: Machine> LocalValues<M> {
             let first = self.with_machine(move |machine, tables| machine.stored_outcome(tables, &change));
             return Ok(first.await?.unwrap_or(refusal));
         }
-        let outcome = self.propose(Kind::Values(wire::values::change_out(&change)), author).await;
+        let outcome = self.propose(Kind::Values(wire::values::change_to_pb(&change)), author).await;
         if outcome == Err(RequestError::OutcomeUnknown) && change.fence.is_some() {
             // Later requests wait until an empty change has followed this one, or another node leads.
             tokio::spawn(async move {

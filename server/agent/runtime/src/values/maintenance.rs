@@ -96,7 +96,7 @@ impl<M: Machine> LocalValues<M> {
             }
             match self.with_machine(move |machine, tables| machine.poll(tables, leadership(), is_full)).await? {
                 Poll::Due(cleanup) => {
-                    self.propose(Kind::ValuesCleanup(wire::values::cleanup_out(cleanup)), None).await?
+                    self.propose(Kind::ValuesCleanup(wire::values::cleanup_to_pb(cleanup)), None).await?
                 }
                 Poll::Wait(next) => return Ok(next),
             };

@@ -8,17 +8,17 @@ use quorate_proto::peer::v1 as pb;
 
 use crate::{
     bounds::{WireError, list},
-    primitives::{identity, identity_out, nanos, view_id, view_id_out},
-    quorum::{labels, labels_out},
+    primitives::{identity, identity_to_pb, nanos, view_id, view_id_to_pb},
+    quorum::{labels, labels_to_pb},
 };
 
-pub(super) fn begin_out(begin: &Begin) -> pb::Begin {
+pub(super) fn begin_to_pb(begin: &Begin) -> pb::Begin {
     let member = |member: &Participant| pb::Participant {
-        identity: Some(identity_out(&member.identity)),
-        labels: labels_out(&member.labels),
+        identity: Some(identity_to_pb(&member.identity)),
+        labels: labels_to_pb(&member.labels),
     };
     let members = begin.members.iter().map(member).collect();
-    pb::Begin { view: Some(view_id_out(&begin.view)), members, over_nanos: nanos(begin.over) }
+    pb::Begin { view: Some(view_id_to_pb(&begin.view)), members, over_nanos: nanos(begin.over) }
 }
 
 pub(super) fn begin(from: pb::Begin) -> Result<Begin, WireError> {
@@ -30,15 +30,15 @@ pub(super) fn begin(from: pb::Begin) -> Result<Begin, WireError> {
     Ok(Begin { view: view_id("begin.view", from.view)?, members: members.into(), over })
 }
 
-pub(super) fn delay_out(path: &Path, since: Revision) -> pb::DelayOver {
+pub(super) fn delay_to_pb(path: &Path, since: Revision) -> pb::DelayOver {
     pb::DelayOver { path: path.to_string(), since_revision: since.0 }
 }
 
-pub(super) fn overdue_out(path: &Path, generation: u64) -> pb::Overdue {
+pub(super) fn overdue_to_pb(path: &Path, generation: u64) -> pb::Overdue {
     pb::Overdue { path: path.to_string(), generation }
 }
 
-pub(super) fn session_out(session: SessionId) -> pb::SessionId {
+pub(super) fn session_to_pb(session: SessionId) -> pb::SessionId {
     pb::SessionId { epoch: session.epoch.0, number: session.number }
 }
 

@@ -14,18 +14,18 @@ use std::sync::Arc;
 use prost::Message;
 use quorate_core::{
     types::{Epoch, Incarnation, Revision},
-    wire::{Batch, CoordinationMessage, Entry, EntryKind, Head, Memory, Piece, Request},
+    wire::{Batch, CoordinationMessage, Entry, EntryKind, Head, LogState, Request, SnapshotChunk},
 };
 use quorate_proto::peer::v1::{self as pb, coordination_talk::Talk as Kind, entry::Kind as PbEntryKind};
 
-use self::common::{begin, begin_out, delay_out, overdue_out, path, session, session_out};
-pub use self::record::{record, record_out};
+use self::common::{begin, begin_to_pb, delay_to_pb, overdue_to_pb, path, session, session_to_pb};
+pub use self::record::{record, record_to_pb};
 use super::bounds::{WireError, list, name, required};
 
 /// Encodes a standalone request as bytes.
 #[must_use]
 pub fn encode_request(from: &Request) -> Vec<u8> {
-    request::request_out(from).encode_to_vec()
+    request::request_to_pb(from).encode_to_vec()
 }
 
 /// Decodes a standalone request.
@@ -36,30 +36,30 @@ pub fn decode_request(from: Option<pb::ClientRequest>) -> Result<Request, WireEr
     request::request(required("request", from)?)
 }
 
-pub(super) fn message_out(message: &CoordinationMessage) -> pb::CoordinationTalk {
+pub(super) fn message_to_pb(message: &CoordinationMessage) -> pb::CoordinationTalk {
     let (epoch, message) = match message {
-        CoordinationMessage::Recall { epoch } => (epoch, Kind::Recall(pb::Recall {})),
-        CoordinationMessage::Recalled { epoch, memory } => (epoch, Kind::Recalled(memory_out(memory))),
+        CoordinationMessage::GetLogState { epoch } => (epoch, Kind::Recall(pb::Recall {})),
+        CoordinationMessage::LogState { epoch, state: memory } => (epoch, Kind::Recalled(memory_to_pb(memory))),
         CoordinationMessage::Fetch { epoch, after } => {
             let after_revision = after.unwrap_or_default().0;
             (epoch, Kind::Fetch(pb::Fetch { has_copy: after.is_some(), after_revision }))
         }
-        CoordinationMessage::Entries(batch) => (&batch.epoch, Kind::Entries(batch_out(batch))),
-        CoordinationMessage::Held { epoch, revision } => (epoch, Kind::HeldRevision(revision.0)),
-        CoordinationMessage::Snapshot(piece) => (&piece.epoch, Kind::Piece(piece_out(piece))),
-        CoordinationMessage::Ask { epoch, first_pending, requests } => {
+        CoordinationMessage::Entries(batch) => (&batch.epoch, Kind::Entries(batch_to_pb(batch))),
+        CoordinationMessage::Ack { epoch, revision } => (epoch, Kind::HeldRevision(revision.0)),
+        CoordinationMessage::Snapshot(piece) => (&piece.epoch, Kind::Piece(piece_to_pb(piece))),
+        CoordinationMessage::Requests { epoch, first_pending, requests } => {
             let convert = |(number, request): &(u64, _)| pb::NumberedRequest {
                 number: *number,
-                request: Some(request::request_out(request)),
+                request: Some(request::request_to_pb(request)),
             };
             let requests = requests.iter().map(convert).collect();
             (epoch, Kind::Ask(pb::Ask { least_number: *first_pending, requests }))
         }
-        CoordinationMessage::Answers { epoch, denials } => {
+        CoordinationMessage::Denials { epoch, denials } => {
             let convert = |(number, revision, denial): &(u64, Revision, _)| pb::NumberedAnswer {
                 number: *number,
                 revision: revision.0,
-                denial: Some(response::denial_out(denial)),
+                denial: Some(response::denial_to_pb(denial)),
             };
             (epoch, Kind::Answers(pb::Answers { answers: denials.iter().map(convert).collect() }))
         }
@@ -70,14 +70,14 @@ pub(super) fn message_out(message: &CoordinationMessage) -> pb::CoordinationTalk
 pub(super) fn message(from: pb::CoordinationTalk) -> Result<CoordinationMessage, WireError> {
     let epoch = Epoch(from.epoch);
     Ok(match required("coordination.talk", from.talk)? {
-        Kind::Recall(pb::Recall {}) => CoordinationMessage::Recall { epoch },
-        Kind::Recalled(from) => CoordinationMessage::Recalled { epoch, memory: memory(from)? },
+        Kind::Recall(pb::Recall {}) => CoordinationMessage::GetLogState { epoch },
+        Kind::Recalled(from) => CoordinationMessage::LogState { epoch, state: memory(from)? },
         Kind::Fetch(from) => {
             CoordinationMessage::Fetch { epoch, after: from.has_copy.then_some(Revision(from.after_revision)) }
         }
         Kind::Entries(from) => CoordinationMessage::Entries(batch(epoch, from)?),
-        Kind::HeldRevision(revision) => CoordinationMessage::Held { epoch, revision: Revision(revision) },
-        Kind::Piece(from) => CoordinationMessage::Snapshot(Piece {
+        Kind::HeldRevision(revision) => CoordinationMessage::Ack { epoch, revision: Revision(revision) },
+        Kind::Piece(from) => CoordinationMessage::Snapshot(SnapshotChunk {
             epoch,
             number: from.number,
             last: from.last,
@@ -88,31 +88,31 @@ pub(super) fn message(from: pb::CoordinationTalk) -> Result<CoordinationMessage,
             let requests = list("ask.requests", from.requests, |from| {
                 Ok((from.number, request::request(required("ask.request", from.request)?)?))
             })?;
-            CoordinationMessage::Ask { epoch, first_pending: from.least_number, requests }
+            CoordinationMessage::Requests { epoch, first_pending: from.least_number, requests }
         }
         Kind::Answers(from) => {
             let denials = list("answers", from.answers, |from| {
                 let denial = response::denial(required("answer.denial", from.denial)?)?;
                 Ok((from.number, Revision(from.revision), denial))
             })?;
-            CoordinationMessage::Answers { epoch, denials }
+            CoordinationMessage::Denials { epoch, denials }
         }
     })
 }
 
-fn memory_out(memory: &Memory) -> pb::Memory {
+fn memory_to_pb(memory: &LogState) -> pb::Memory {
     let head = memory.head.as_ref().map(|head| pb::Head {
         origin_epoch: head.origin.0,
         epoch: head.epoch.0,
         end_revision: head.end.0,
         sure_revision: head.committed.0,
         applied_revision: head.applied.0,
-        begin: head.begin.as_ref().map(begin_out),
+        begin: head.begin.as_ref().map(begin_to_pb),
     });
-    pb::Memory { started_incarnation: memory.started.0, head }
+    pb::Memory { started_incarnation: memory.promised_at_start.0, head }
 }
 
-fn memory(from: pb::Memory) -> Result<Memory, WireError> {
+fn memory(from: pb::Memory) -> Result<LogState, WireError> {
     let head = |from: pb::Head| {
         Ok(Head {
             origin: Epoch(from.origin_epoch),
@@ -123,15 +123,15 @@ fn memory(from: pb::Memory) -> Result<Memory, WireError> {
             begin: from.begin.map(begin).transpose()?,
         })
     };
-    Ok(Memory { started: Incarnation(from.started_incarnation), head: from.head.map(head).transpose()? })
+    Ok(LogState { promised_at_start: Incarnation(from.started_incarnation), head: from.head.map(head).transpose()? })
 }
 
-fn batch_out(batch: &Batch) -> pb::Entries {
+fn batch_to_pb(batch: &Batch) -> pb::Entries {
     pb::Entries {
         after_revision: batch.after.0,
-        entries: batch.entries.iter().map(|entry| entry_out(entry)).collect(),
+        entries: batch.entries.iter().map(|entry| entry_to_pb(entry)).collect(),
         sure_revision: batch.committed.0,
-        pair: batch.pair,
+        pair: batch.commits_on_receipt,
     }
 }
 
@@ -147,33 +147,33 @@ fn batch(epoch: Epoch, from: pb::Entries) -> Result<Batch, WireError> {
         after: Revision(from.after_revision),
         entries: entries.into(),
         committed: Revision(from.sure_revision),
-        pair: from.pair,
+        commits_on_receipt: from.pair,
     })
 }
 
-fn piece_out(piece: &Piece) -> pb::Piece {
+fn piece_to_pb(piece: &SnapshotChunk) -> pb::Piece {
     pb::Piece {
         number: piece.number,
         last: piece.last,
-        records: piece.records.iter().map(record_out).collect(),
+        records: piece.records.iter().map(record_to_pb).collect(),
         sure_revision: piece.committed.0,
     }
 }
 
 /// Converts an entry of the coordination log to protobuf.
-pub fn entry_out(entry: &Entry) -> pb::Entry {
+pub fn entry_to_pb(entry: &Entry) -> pb::Entry {
     let kind = match &entry.kind {
-        EntryKind::Begin(begin) => PbEntryKind::Begin(begin_out(begin)),
+        EntryKind::Begin(begin) => PbEntryKind::Begin(begin_to_pb(begin)),
         EntryKind::Request { from: (node, number), request } => PbEntryKind::Asked(pb::Asked {
             node: node.to_string(),
             number: *number,
-            request: Some(request::request_out(request)),
+            request: Some(request::request_to_pb(request)),
         }),
-        EntryKind::Expire(session) => PbEntryKind::Expire(session_out(*session)),
-        EntryKind::DelayOver { path, since } => PbEntryKind::DelayOver(delay_out(path, *since)),
-        EntryKind::Overdue { path, generation } => PbEntryKind::Overdue(overdue_out(path, *generation)),
+        EntryKind::Expire(session) => PbEntryKind::Expire(session_to_pb(*session)),
+        EntryKind::ReservationExpired { path, since } => PbEntryKind::DelayOver(delay_to_pb(path, *since)),
+        EntryKind::BarrierTimedOut { path, generation } => PbEntryKind::Overdue(overdue_to_pb(path, *generation)),
         EntryKind::Rules(revision) => PbEntryKind::RulesRevision(*revision),
-        EntryKind::HoldOffOver => PbEntryKind::HoldOffOver(pb::Plain {}),
+        EntryKind::LostSessionsExpired => PbEntryKind::HoldOffOver(pb::Plain {}),
     };
     pb::Entry { revision: entry.revision.0, epoch: entry.epoch.0, kind: Some(kind) }
 }
@@ -187,14 +187,15 @@ pub fn entry(from: pb::Entry) -> Result<Arc<Entry>, WireError> {
             request: request::request(required("asked.request", from.request)?)?,
         },
         PbEntryKind::Expire(from) => EntryKind::Expire(session(from)),
-        PbEntryKind::DelayOver(from) => {
-            EntryKind::DelayOver { path: path("delay_over.path", &from.path)?, since: Revision(from.since_revision) }
-        }
+        PbEntryKind::DelayOver(from) => EntryKind::ReservationExpired {
+            path: path("delay_over.path", &from.path)?,
+            since: Revision(from.since_revision),
+        },
         PbEntryKind::Overdue(from) => {
-            EntryKind::Overdue { path: path("overdue.path", &from.path)?, generation: from.generation }
+            EntryKind::BarrierTimedOut { path: path("overdue.path", &from.path)?, generation: from.generation }
         }
         PbEntryKind::RulesRevision(revision) => EntryKind::Rules(revision),
-        PbEntryKind::HoldOffOver(pb::Plain {}) => EntryKind::HoldOffOver,
+        PbEntryKind::HoldOffOver(pb::Plain {}) => EntryKind::LostSessionsExpired,
     };
     Ok(Arc::new(Entry { revision: Revision(from.revision), epoch: Epoch(from.epoch), kind }))
 }

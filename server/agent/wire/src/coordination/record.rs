@@ -5,7 +5,9 @@ use std::sync::Arc;
 use quorate_core::{
     coordination::{
         Record,
-        state::{Arrival, Barrier, Clock, Holder, PastGeneration, Phase, Remembered, Reservation, Session, Waiter},
+        state::{
+            Arrival, Barrier, Clock, CompletedRequest, Holder, PastGeneration, Phase, Reservation, Session, Waiter,
+        },
     },
     types::{Duration, Epoch, Revision, SessionId},
     wire::Opening,
@@ -13,43 +15,43 @@ use quorate_core::{
 use quorate_proto::peer::v1::{self as pb, clock_record::Clock as PbClock, record::Kind};
 
 use super::{
-    common::{begin, begin_out, delay_out, overdue_out, path, session, session_out},
-    request::{kind, kind_out, mode, mode_out, opening, opening_out, plan, plan_out, secret},
-    response::{abort_reason, abort_reason_out, done, done_out},
+    common::{begin, begin_to_pb, delay_to_pb, overdue_to_pb, path, session, session_to_pb},
+    request::{kind, kind_to_pb, mode, mode_to_pb, opening, opening_to_pb, plan, plan_to_pb, secret},
+    response::{abort_reason, abort_reason_to_pb, done, done_to_pb},
 };
 use crate::{
     bounds::{WireError, list, name, names, required, text},
-    primitives::{nanos, token, token_out},
+    primitives::{nanos, token, token_to_pb},
 };
 
 /// Converts a record of the coordination state to protobuf.
-pub fn record_out(record: &Record) -> pb::Record {
+pub fn record_to_pb(record: &Record) -> pb::Record {
     let kind = match record {
         Record::Head { origin, epoch, begin, revision, generations, held_off, rules_revision } => {
             Kind::Head(pb::StateHead {
                 origin_epoch: origin.0,
                 epoch: epoch.0,
-                begin: begin.as_ref().map(begin_out),
+                begin: begin.as_ref().map(begin_to_pb),
                 revision: revision.0,
                 generations: *generations,
                 held_off: *held_off,
                 rules_revision: *rules_revision,
             })
         }
-        Record::Session(state) => Kind::Session(session_record_out(state)),
+        Record::Session(state) => Kind::Session(session_record_to_pb(state)),
         Record::Name { path, kind, delayed } => Kind::Name(pb::NameRecord {
             path: path.to_string(),
-            kind: kind_out(*kind),
+            kind: kind_to_pb(*kind),
             delayed_since_revision: delayed.map(|delay| delay.since.0).unwrap_or_default(),
             delayed_nanos: delayed.map(|delay| nanos(delay.time)).unwrap_or_default(),
-            delayed_token: delayed.map(|delay| token_out(delay.token)),
+            delayed_token: delayed.map(|delay| token_to_pb(delay.token)),
             delayed_secret: delayed.map(|delay| delay.secret.0.to_vec()).unwrap_or_default(),
         }),
         Record::Holder { path, session, holder } => Kind::Holder(pb::HolderRecord {
             path: path.to_string(),
-            session: Some(session_out(*session)),
-            mode: Some(mode_out(holder.mode)),
-            token: Some(token_out(holder.token)),
+            session: Some(session_to_pb(*session)),
+            mode: Some(mode_to_pb(holder.mode)),
+            token: Some(token_to_pb(holder.token)),
             value: holder.value.to_vec(),
             modified_revision: holder.modified.0,
             delay_nanos: nanos(holder.delay),
@@ -57,16 +59,16 @@ pub fn record_out(record: &Record) -> pb::Record {
         Record::Waiter { path, position: place, waiter } => Kind::Waiter(pb::WaiterRecord {
             path: path.to_string(),
             place_revision: place.0,
-            session: Some(session_out(waiter.session)),
-            mode: Some(mode_out(waiter.mode)),
+            session: Some(session_to_pb(waiter.session)),
+            mode: Some(mode_to_pb(waiter.mode)),
             value: waiter.value.to_vec(),
             delay_nanos: nanos(waiter.delay),
         }),
-        Record::Barrier { path, barrier } => Kind::Barrier(barrier_out(path.to_string(), barrier)),
+        Record::Barrier { path, barrier } => Kind::Barrier(barrier_to_pb(path.to_string(), barrier)),
         Record::Visit { path, session } => {
-            Kind::Visit(pb::VisitRecord { path: path.to_string(), session: Some(session_out(*session)) })
+            Kind::Visit(pb::VisitRecord { path: path.to_string(), session: Some(session_to_pb(*session)) })
         }
-        Record::Clock(clock) => Kind::Clock(clock_out(clock)),
+        Record::Clock(clock) => Kind::Clock(clock_to_pb(clock)),
     };
     pb::Record { kind: Some(kind) }
 }
@@ -126,18 +128,18 @@ pub fn record(from: pb::Record) -> Result<Record, WireError> {
     })
 }
 
-fn session_record_out(state: &Session) -> pb::SessionRecord {
+fn session_record_to_pb(state: &Session) -> pb::SessionRecord {
     let Session { secret, ttl, label, group, client, node, member, .. } = state.clone();
-    let remembered = |state: &Remembered| pb::Remembered {
+    let remembered = |state: &CompletedRequest| pb::Remembered {
         id: state.id.to_string(),
         kind: u32::from(state.action.0),
         path: state.action.1.as_ref().map(ToString::to_string).unwrap_or_default(),
-        outcome: Some(done_out(&state.done)),
+        outcome: Some(done_to_pb(&state.done)),
     };
     pb::SessionRecord {
-        id: Some(session_out(state.id)),
+        id: Some(session_to_pb(state.id)),
         account: state.account.to_string(),
-        opening: Some(opening_out(&Opening { ttl, secret, label, group, client, node, member })),
+        opening: Some(opening_to_pb(&Opening { ttl, secret, label, group, client, node, member })),
         request_id: state.request.as_deref().unwrap_or_default().to_owned(),
         done: state.done.iter().map(remembered).collect(),
     }
@@ -152,7 +154,7 @@ fn session_record(from: pb::SessionRecord) -> Result<Session, WireError> {
         let about = if from.path.is_empty() { None } else { Some(path("remembered.path", &from.path)?) };
         let outcome = done(required("remembered.outcome", from.outcome)?)?;
         let id: Arc<str> = text("remembered.id", from.id)?.into();
-        Ok(Remembered { id: id.into(), action: (kind, about), done: outcome })
+        Ok(CompletedRequest { id: id.into(), action: (kind, about), done: outcome })
     };
     let request = text("session.request_id", from.request_id)?;
     Ok(Session {
@@ -172,25 +174,25 @@ fn session_record(from: pb::SessionRecord) -> Result<Session, WireError> {
     })
 }
 
-fn barrier_out(path: String, barrier: &Barrier) -> pb::BarrierRecord {
+fn barrier_to_pb(path: String, barrier: &Barrier) -> pb::BarrierRecord {
     let arrival = |(session, arrival): (&SessionId, &Arrival)| pb::Arrival {
-        session: Some(session_out(*session)),
+        session: Some(session_to_pb(*session)),
         node: arrival.node.to_string(),
         participant: arrival.participant.to_string(),
     };
     let past = |past: &PastGeneration| pb::PastGeneration {
         generation: past.generation,
         released: past.released,
-        aborted: past.aborted.as_ref().map(abort_reason_out),
+        aborted: past.aborted.as_ref().map(abort_reason_to_pb),
     };
     pb::BarrierRecord {
         path,
-        plan: Some(plan_out(&barrier.plan)),
+        plan: Some(plan_to_pb(&barrier.plan)),
         generation: barrier.generation,
         inside: barrier.phase == Phase::Inside,
         open: barrier.phase == Phase::Open,
         arrived: barrier.arrived.iter().map(arrival).collect(),
-        leaving: barrier.leaving.iter().map(|session| session_out(*session)).collect(),
+        leaving: barrier.leaving.iter().map(|session| session_to_pb(*session)).collect(),
         early: barrier.early.iter().map(arrival).collect(),
         nodes: barrier.nodes.iter().map(ToString::to_string).collect(),
         wanted: barrier.wanted,
@@ -226,11 +228,11 @@ fn barrier(from: pb::BarrierRecord) -> Result<Barrier, WireError> {
     })
 }
 
-fn clock_out(clock: &Clock) -> pb::ClockRecord {
+fn clock_to_pb(clock: &Clock) -> pb::ClockRecord {
     let (clock, remaining) = match clock {
-        Clock::Session(id, remaining) => (PbClock::Session(session_out(*id)), remaining),
-        Clock::Delay(path, since, remaining) => (PbClock::Delay(delay_out(path, *since)), remaining),
-        Clock::Barrier(path, generation, remaining) => (PbClock::Barrier(overdue_out(path, *generation)), remaining),
+        Clock::Session(id, remaining) => (PbClock::Session(session_to_pb(*id)), remaining),
+        Clock::Delay(path, since, remaining) => (PbClock::Delay(delay_to_pb(path, *since)), remaining),
+        Clock::Barrier(path, generation, remaining) => (PbClock::Barrier(overdue_to_pb(path, *generation)), remaining),
         Clock::HoldOff(remaining) => (PbClock::HoldOff(pb::Plain {}), remaining),
     };
     pb::ClockRecord { clock: Some(clock), left_nanos: nanos(*remaining) }

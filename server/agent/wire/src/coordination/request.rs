@@ -8,21 +8,22 @@ use quorate_core::{
 };
 use quorate_proto::peer::v1::{self as pb, client_request::Act as Kind, plan::Parties as PbParties};
 
-use super::common::{self, path, session, session_out};
+use super::common::{self, path, session, session_to_pb};
 use crate::{
     bounds::{WireError, id, name, required, text},
-    primitives::{enum_conversions, identity, identity_out, nanos, token, token_out},
-    quorum::{labels, labels_out},
+    primitives::{enum_conversions, identity, identity_to_pb, nanos, token, token_to_pb},
+    quorum::{labels, labels_to_pb},
 };
 
-enum_conversions!(kind_out, kind, NameKind, pb::NameKind, "name.kind", { Binding, Lock, Election });
+enum_conversions!(kind_to_pb, kind, NameKind, pb::NameKind, "name.kind", { Binding, Lock, Election });
 
-enum_conversions!(departure_out, departure, Departure, pb::Departure, "plan.departure", { Abort, Wait, Shrink });
+enum_conversions!(departure_to_pb, departure, Departure, pb::Departure, "plan.departure", { Abort, Wait, Shrink });
 
-pub(super) fn request_out(request: &Request) -> pb::ClientRequest {
-    let (session, secret) = request.session.map(|(session, secret)| (session_out(session), secret.0.to_vec())).unzip();
+pub(super) fn request_to_pb(request: &Request) -> pb::ClientRequest {
+    let (session, secret) =
+        request.session.map(|(session, secret)| (session_to_pb(session), secret.0.to_vec())).unzip();
     let act = match &request.act {
-        Act::Open(opening) => Kind::Open(opening_out(opening)),
+        Act::Open(opening) => Kind::Open(opening_to_pb(opening)),
         Act::Renew => Kind::Renew(pb::Renew {}),
         Act::Close => Kind::Close(pb::CloseSession {}),
         Act::Bind { path, value, shared, expected } => Kind::Bind(pb::Bind {
@@ -36,19 +37,21 @@ pub(super) fn request_out(request: &Request) -> pb::ClientRequest {
         }
         Act::Acquire(claim) => Kind::Acquire(pb::Claimed {
             path: claim.path.to_string(),
-            kind: kind_out(claim.kind),
-            mode: Some(mode_out(claim.mode)),
+            kind: kind_to_pb(claim.kind),
+            mode: Some(mode_to_pb(claim.mode)),
             value: claim.value.to_vec(),
             wait: claim.wait,
             delay_nanos: nanos(claim.delay),
         }),
-        Act::Release { path, kind, token } => {
-            Kind::Release(pb::Release { path: path.to_string(), token: token.map(token_out), kind: kind_out(*kind) })
-        }
+        Act::Release { path, kind, token } => Kind::Release(pb::Release {
+            path: path.to_string(),
+            token: token.map(token_to_pb),
+            kind: kind_to_pb(*kind),
+        }),
         Act::Proclaim { path, value } => Kind::Proclaim(pb::Proclaim { path: path.to_string(), value: value.to_vec() }),
         Act::Enter { path, plan, node, participant, generation } => Kind::Enter(pb::Enter {
             path: path.to_string(),
-            plan: Some(plan_out(plan)),
+            plan: Some(plan_to_pb(plan)),
             node: node.to_string(),
             participant: participant.to_string(),
             generation: generation.unwrap_or_default(),
@@ -59,14 +62,14 @@ pub(super) fn request_out(request: &Request) -> pb::ClientRequest {
         }
         Act::Sync => Kind::Sync(pb::Sync {}),
         Act::EndSession { session, at_once } => {
-            Kind::EndSession(pb::EndSession { session: Some(session_out(*session)), at_once: *at_once })
+            Kind::EndSession(pb::EndSession { session: Some(session_to_pb(*session)), at_once: *at_once })
         }
         Act::EndReservation { path } => {
             let path = path.as_ref().map(ToString::to_string).unwrap_or_default();
             Kind::EndReservation(pb::EndReservation { path })
         }
         Act::HolderEnded { path, token } => {
-            Kind::HolderEnded(pb::HolderEnded { path: path.to_string(), token: Some(token_out(*token)) })
+            Kind::HolderEnded(pb::HolderEnded { path: path.to_string(), token: Some(token_to_pb(*token)) })
         }
     };
     let id = request.id.as_deref().unwrap_or_default().to_owned();
@@ -144,7 +147,7 @@ pub(super) fn request(from: pb::ClientRequest) -> Result<Request, WireError> {
     Ok(Request { session, permission: permission.transpose()?, id: (!id.is_empty()).then(|| Arc::from(id)), act })
 }
 
-pub(super) fn opening_out(opening: &Opening) -> pb::Opening {
+pub(super) fn opening_to_pb(opening: &Opening) -> pb::Opening {
     pb::Opening {
         ttl_nanos: nanos(opening.ttl),
         secret: opening.secret.0.to_vec(),
@@ -152,7 +155,7 @@ pub(super) fn opening_out(opening: &Opening) -> pb::Opening {
         group: opening.group.to_string(),
         client: opening.client.to_string(),
         node: opening.node.to_string(),
-        member: opening.member.as_ref().map(identity_out),
+        member: opening.member.as_ref().map(identity_to_pb),
     }
 }
 
@@ -172,7 +175,7 @@ pub(super) fn secret(field: &'static str, bytes: &[u8]) -> Result<Secret, WireEr
     id(field, bytes).map(Secret)
 }
 
-pub(super) fn mode_out(mode: Mode) -> pb::Mode {
+pub(super) fn mode_to_pb(mode: Mode) -> pb::Mode {
     match mode {
         Mode::Exclusive => pb::Mode { shared: false, counted: 0 },
         Mode::Shared => pb::Mode { shared: true, counted: 0 },
@@ -188,16 +191,16 @@ pub(super) fn mode(from: Option<pb::Mode>) -> Mode {
     }
 }
 
-pub(super) fn plan_out(plan: &Plan) -> pb::Plan {
+pub(super) fn plan_to_pb(plan: &Plan) -> pb::Plan {
     let parties = match &plan.parties {
         Parties::Count(count) => PbParties::Count(*count),
-        Parties::Members { labels } => PbParties::Members(pb::Selector { labels: labels_out(labels) }),
+        Parties::Members { labels } => PbParties::Members(pb::Selector { labels: labels_to_pb(labels) }),
         Parties::Group { name, least } => PbParties::Group(pb::Group { name: name.to_string(), least: *least }),
     };
     pb::Plan {
         parties: Some(parties),
         double: plan.double,
-        departure: departure_out(plan.departure),
+        departure: departure_to_pb(plan.departure),
         deadline_nanos: plan.deadline.map_or(0, nanos),
         stays_open: plan.stays_open,
     }

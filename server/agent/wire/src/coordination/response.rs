@@ -8,39 +8,39 @@ use quorate_core::{
 use quorate_proto::peer::v1::{self as pb, abortion::Why as PbAbortReason, denial::Why, outcome::Done as Kind};
 
 use super::{
-    common::{session, session_out},
-    request::{kind, kind_out, mode, mode_out, secret},
+    common::{session, session_to_pb},
+    request::{kind, kind_to_pb, mode, mode_to_pb, secret},
 };
 use crate::{
     bounds::{WireError, name, required, text},
-    primitives::{enum_conversions, nanos, token, token_out},
+    primitives::{enum_conversions, nanos, token, token_to_pb},
 };
 
-enum_conversions!(range_out, range, RangeKind, pb::RangeKind, "denial.out_of_range", {
+enum_conversions!(range_to_pb, range, RangeKind, pb::RangeKind, "denial.out_of_range", {
     Ttl, Delay, Holders, Parties, Generation
 });
 
-enum_conversions!(limit_out, limit, LimitKind, pb::LimitKind, "denial.limit", {
+enum_conversions!(limit_to_pb, limit, LimitKind, pb::LimitKind, "denial.limit", {
     Sessions, ClientSessions, Names, SessionNames, ValueBytes, StateBytes, Holders, Queue, Participants, Requests,
     AccountSessions, AccountNames
 });
 
-/// Defines `denial_out` and `plain`. Lists the denials without data, which have the same name in `PlainDenial`.
+/// Defines `denial_to_pb` and `plain`. Lists the denials without data, which have the same name in `PlainDenial`.
 macro_rules! denial_conversions {
     ($($plain:ident),*) => {
-        pub(super) fn denial_out(denial: &Denial) -> pb::Denial {
+        pub(super) fn denial_to_pb(denial: &Denial) -> pb::Denial {
             let kind = match denial {
                 $(Denial::$plain => Why::Plain(pb::PlainDenial::$plain as i32),)*
                 Denial::Outdated(revision) => Why::Outdated(*revision),
-                Denial::Held { by } => Why::HeldBy(session_out(*by)),
+                Denial::Held { by } => Why::HeldBy(session_to_pb(*by)),
                 Denial::Changed { modified } => Why::ChangedRevision(modified.0),
-                Denial::OtherKind { kind } => Why::OtherKind(kind_out(*kind)),
-                Denial::OtherMode { mode } => Why::OtherMode(mode_out(*mode)),
-                Denial::OutOfRange(kind) => Why::OutOfRange(range_out(*kind)),
+                Denial::OtherKind { kind } => Why::OtherKind(kind_to_pb(*kind)),
+                Denial::OtherMode { mode } => Why::OtherMode(mode_to_pb(*mode)),
+                Denial::OutOfRange(kind) => Why::OutOfRange(range_to_pb(*kind)),
                 Denial::Broken { generation, reason } => {
-                    Why::Broken(pb::Broken { generation: *generation, why: Some(abort_reason_out(reason)) })
+                    Why::Broken(pb::Broken { generation: *generation, why: Some(abort_reason_to_pb(reason)) })
                 }
-                Denial::Limit { what, limit } => Why::Limit(pb::LimitReached { kind: limit_out(*what), limit: *limit }),
+                Denial::Limit { what, limit } => Why::Limit(pb::LimitReached { kind: limit_to_pb(*what), limit: *limit }),
             };
             pb::Denial { why: Some(kind) }
         }
@@ -75,11 +75,11 @@ pub(super) fn denial(from: pb::Denial) -> Result<Denial, WireError> {
     })
 }
 
-pub(super) fn abort_reason_out(reason: &AbortReason) -> pb::Abortion {
+pub(super) fn abort_reason_to_pb(reason: &AbortReason) -> pb::Abortion {
     let kind = match reason {
         AbortReason::Requested(reason) => PbAbortReason::Asked(reason.to_string()),
         AbortReason::Overdue => PbAbortReason::Overdue(pb::Plain {}),
-        AbortReason::Departed(session) => PbAbortReason::Departed(session_out(*session)),
+        AbortReason::Departed(session) => PbAbortReason::Departed(session_to_pb(*session)),
         AbortReason::MemberDeparted(node) => PbAbortReason::Member(node.to_string()),
     };
     pb::Abortion { why: Some(kind) }
@@ -94,21 +94,21 @@ pub(super) fn abort_reason(from: pb::Abortion) -> Result<AbortReason, WireError>
     })
 }
 
-pub(super) fn done_out(done: &Done) -> pb::Outcome {
+pub(super) fn done_to_pb(done: &Done) -> pb::Outcome {
     let plain = pb::Plain {};
     let done = match done {
         Done::Opened { session, secret, ttl } => Kind::Opened(pb::Opened {
-            session: Some(session_out(*session)),
+            session: Some(session_to_pb(*session)),
             secret: secret.0.to_vec(),
             ttl_nanos: nanos(*ttl),
         }),
         Done::Renewed { ttl } => Kind::RenewedTtlNanos(nanos(*ttl)),
         Done::Closed => Kind::Closed(plain),
         Done::Bound { token, modified } => {
-            Kind::Bound(pb::BoundName { token: Some(token_out(*token)), modified_revision: modified.0 })
+            Kind::Bound(pb::BoundName { token: Some(token_to_pb(*token)), modified_revision: modified.0 })
         }
         Done::Unbound => Kind::Unbound(plain),
-        Done::Held { token } => Kind::Held(token_out(*token)),
+        Done::Held { token } => Kind::Held(token_to_pb(*token)),
         Done::Queued { ahead } => Kind::QueuedAhead(*ahead),
         Done::Released => Kind::Released(plain),
         Done::Proclaimed { modified } => Kind::ProclaimedRevision(modified.0),

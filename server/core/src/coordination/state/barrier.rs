@@ -94,14 +94,14 @@ impl Barrier {
     }
 
     /// Starts a generation at its first arrival, and fixes the participants that the barrier waits for.
-    pub(super) fn begin(&mut self, members: &[Participant], group: usize) {
+    pub(super) fn begin(&mut self, members: &[Participant], group_size: usize) {
         match &self.plan.parties {
             Parties::Count(count) => self.wanted = *count,
             Parties::Members { labels } => {
                 let has_labels = |member: &&Participant| labels.iter().all(|label| member.labels.contains(label));
                 self.nodes = members.iter().filter(has_labels).map(|member| member.identity.name.clone()).collect();
             }
-            Parties::Group { least, .. } => self.wanted = (*least).max(group as u32),
+            Parties::Group { least, .. } => self.wanted = (*least).max(group_size as u32),
         }
     }
 

@@ -42,18 +42,18 @@ impl Step<'_> {
         {
             return Ok(ended);
         }
-        if let Some(known) = self.state.barriers.get(path) {
-            if !known.is_idle() && known.plan != *plan {
+        if let Some(existing) = self.state.barriers.get(path) {
+            if !existing.is_idle() && existing.plan != *plan {
                 return Err(Denial::OtherPlan);
             }
-            if known.phase == Phase::Open {
-                return Ok(Done::Passed { generation: known.generation });
+            if existing.phase == Phase::Open {
+                return Ok(Done::Passed { generation: existing.generation });
             }
-            if known.early.contains_key(&session) {
-                return Ok(Done::Entered { generation: known.generation + 1 });
+            if existing.early.contains_key(&session) {
+                return Ok(Done::Entered { generation: existing.generation + 1 });
             }
-            if known.arrived.contains_key(&session) {
-                return Ok(Done::Entered { generation: known.generation });
+            if existing.arrived.contains_key(&session) {
+                return Ok(Done::Entered { generation: existing.generation });
             }
         }
         self.check_barrier_limits(session, path, plan)?;
@@ -130,8 +130,8 @@ impl Step<'_> {
         let members = self.members();
         let state = &mut *self.state;
         let Some(barrier) = state.barriers.get_mut(path) else { return };
-        let group = awaited_group(&state.groups, &barrier.plan).len();
-        barrier.begin(&members, group);
+        let group_size = awaited_group(&state.groups, &barrier.plan).len();
+        barrier.begin(&members, group_size);
         if let Some(span) = barrier.plan.deadline {
             self.clocks.push(Clock::Barrier(path.clone(), barrier.generation, span));
         }
@@ -203,7 +203,7 @@ impl Step<'_> {
         self.remove_if_unused(path);
     }
 
-    pub(super) fn overdue(&mut self, path: &Path, generation: u64) {
+    pub(super) fn on_barrier_timeout(&mut self, path: &Path, generation: u64) {
         let is_gathering = |barrier: &Barrier| {
             barrier.generation == generation && barrier.phase == Phase::Gathering && !barrier.arrived.is_empty()
         };
@@ -223,8 +223,8 @@ impl Step<'_> {
         } else if let Some(Arrival { node, .. }) = barrier.arrived.remove(&session) {
             barrier.leaving.remove(&session);
             let has_others = !barrier.arrived.is_empty();
-            let is_member = !matches!(barrier.plan.parties, Parties::Group { .. });
-            let aborts = is_member && barrier.remove_departed(Some(&node));
+            let is_ungrouped = !matches!(barrier.plan.parties, Parties::Group { .. });
+            let aborts = is_ungrouped && barrier.remove_departed(Some(&node));
             self.emit_step(path, generation, BarrierStep::Withdrawn(session));
             if aborts && has_others {
                 self.abort_generation(path, AbortReason::Departed(session));

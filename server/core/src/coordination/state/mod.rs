@@ -37,8 +37,8 @@ pub use name::Name;
 pub use crate::wire::{
     AbortReason,
     snapshot::{
-        Arrival, Barrier, Clock, Holder, PastGeneration, Phase, Record, Remembered, RequestKey, Reservation, Session,
-        Waiter,
+        Arrival, Barrier, Clock, CompletedRequest, Holder, PastGeneration, Phase, Record, RequestKey, Reservation,
+        Session, Waiter,
     },
 };
 use crate::{
@@ -120,8 +120,8 @@ impl State {
 
     /// Whether a name is reserved: after an unclean end of its holder, or like all names after a loss of the state.
     #[must_use]
-    pub fn is_delayed(&self, name: Option<&Name>) -> bool {
-        self.held_off || name.is_some_and(|name| name.delayed.is_some())
+    pub fn is_reserved(&self, name: Option<&Name>) -> bool {
+        self.held_off || name.is_some_and(|name| name.reservation.is_some())
     }
 
     /// Returns the epoch with which the state began.
@@ -247,9 +247,9 @@ impl Step<'_> {
             EntryKind::Begin(begin) => self.begin(begin),
             EntryKind::Request { request, .. } => return self.request(request),
             EntryKind::Expire(session) => self.end_session(*session, EndCause::Expired, false),
-            EntryKind::DelayOver { path, since } => self.delay_over(path, *since),
-            EntryKind::Overdue { path, generation } => self.overdue(path, *generation),
-            EntryKind::HoldOffOver => self.hold_off_over(),
+            EntryKind::ReservationExpired { path, since } => self.expire_reservation(path, *since),
+            EntryKind::BarrierTimedOut { path, generation } => self.on_barrier_timeout(path, *generation),
+            EntryKind::LostSessionsExpired => self.end_hold_off(),
             EntryKind::Rules(revision) => {
                 self.state.rules_revision = *revision;
                 self.emit(StateEvent::Rules(*revision));
@@ -285,7 +285,7 @@ impl Step<'_> {
             // A repeated close succeeds: the session has ended already.
             (Err(Denial::SessionEnded), Act::Close) => return Ok(Done::Closed),
             (Err(Denial::SessionEnded), Act::HolderEnded { path, token }) => {
-                return self.end_delay(path, *token, secret);
+                return self.end_own_reservation(path, *token, secret);
             }
             (known, _) => known?,
         };

@@ -28,17 +28,17 @@ pub struct Name {
     /// The position of each session in the queue.
     positions: BTreeMap<SessionId, Revision>,
     /// The reservation after an unclean end, if any.
-    pub delayed: Option<Reservation>,
+    pub reservation: Option<Reservation>,
 }
 
 impl Name {
     pub(super) fn new(kind: NameKind) -> Self {
-        Self { kind, holders: BTreeMap::new(), queue: BTreeMap::new(), positions: BTreeMap::new(), delayed: None }
+        Self { kind, holders: BTreeMap::new(), queue: BTreeMap::new(), positions: BTreeMap::new(), reservation: None }
     }
 
     /// Whether the name has no holder, no queue and no reservation.
     pub(super) fn is_idle(&self) -> bool {
-        self.holders.is_empty() && self.queue.is_empty() && self.delayed.is_none()
+        self.holders.is_empty() && self.queue.is_empty() && self.reservation.is_none()
     }
 
     /// Returns the mode in which the name is held or requested, if any.
@@ -58,7 +58,7 @@ impl Name {
 
     /// Whether a session may hold the name in this mode now.
     pub(super) fn is_free(&self, mode: Mode) -> bool {
-        self.delayed.is_none()
+        self.reservation.is_none()
             && match mode {
                 Mode::Exclusive => self.holders.is_empty(),
                 Mode::Shared => self.holders.values().all(|holder| holder.mode == Mode::Shared),

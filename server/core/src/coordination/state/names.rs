@@ -159,10 +159,12 @@ impl Step<'_> {
 
     /// Ends a reservation, because the program that held the name has ended. The token and the secret of its expired
     /// session must match.
-    pub(super) fn end_delay(&mut self, path: &Path, token: Token, secret: Secret) -> Result<Done, Denial> {
-        let delayed = self.state.names.get(path).and_then(|name| name.delayed);
-        let delay = delayed.filter(|delay| delay.token == token && delay.secret == secret).ok_or(Denial::NotHeld)?;
-        self.delay_over(path, delay.since);
+    pub(super) fn end_own_reservation(&mut self, path: &Path, token: Token, secret: Secret) -> Result<Done, Denial> {
+        let existing = self.state.names.get(path).and_then(|name| name.reservation);
+        let reservation = existing
+            .filter(|reservation| reservation.token == token && reservation.secret == secret)
+            .ok_or(Denial::NotHeld)?;
+        self.expire_reservation(path, reservation.since);
         Ok(Done::Released)
     }
 
@@ -172,27 +174,28 @@ impl Step<'_> {
             if self.state.held_off {
                 return Err(Denial::Delayed);
             }
-            let since = self.state.names.get(path).and_then(|name| name.delayed).map(|delay| delay.since);
-            since.into_iter().for_each(|since| self.delay_over(path, since));
+            let since =
+                self.state.names.get(path).and_then(|name| name.reservation).map(|reservation| reservation.since);
+            since.into_iter().for_each(|since| self.expire_reservation(path, since));
             return Ok(Done::Released);
         }
-        let delayed = self.state.names.iter().filter_map(|(path, name)| Some((path.clone(), name.delayed?.since)));
-        let delayed: Vec<(Path, Revision)> = delayed.collect();
-        delayed.iter().for_each(|(path, since)| self.delay_over(path, *since));
-        self.hold_off_over();
+        let reserved = self.state.names.iter().filter_map(|(path, name)| Some((path.clone(), name.reservation?.since)));
+        let reserved: Vec<(Path, Revision)> = reserved.collect();
+        reserved.iter().for_each(|(path, since)| self.expire_reservation(path, *since));
+        self.end_hold_off();
         Ok(Done::Released)
     }
 
-    pub(super) fn delay_over(&mut self, path: &Path, since: Revision) {
+    pub(super) fn expire_reservation(&mut self, path: &Path, since: Revision) {
         let Some(name) = self.state.names.get_mut(path) else { return };
-        if name.delayed.is_some_and(|delay| delay.since == since) {
-            name.delayed = None;
+        if name.reservation.is_some_and(|reservation| reservation.since == since) {
+            name.reservation = None;
             self.grant_waiters(path);
         }
     }
 
     /// Ends the hold-off, once the sessions of a lost state have expired. Waiting sessions receive their names.
-    pub(super) fn hold_off_over(&mut self) {
+    pub(super) fn end_hold_off(&mut self) {
         self.state.held_off = false;
         let queued = self.state.names.iter().filter(|(_, name)| !name.queue.is_empty());
         let queued: Vec<Path> = queued.map(|(path, _)| path.clone()).collect();
@@ -209,7 +212,7 @@ impl Step<'_> {
         let holder = name.and_then(|name| name.holders.keys().next().copied());
         let first = || name.and_then(|name| name.queue.values().next()).map(|waiter| waiter.session);
         match holder.or_else(first) {
-            Some(by) if !self.state.is_delayed(name) => Denial::Held { by },
+            Some(by) if !self.state.is_reserved(name) => Denial::Held { by },
             _ => Denial::Delayed,
         }
     }
@@ -293,7 +296,7 @@ impl Step<'_> {
         let Some(binding) = name.binding(path, session) else { return };
         let Some(holder) = name.holders.remove(&session) else { return };
         if let Some((time, secret)) = reserved {
-            name.delayed = Some(Reservation { since: self.revision, time, token: holder.token, secret });
+            name.reservation = Some(Reservation { since: self.revision, time, token: holder.token, secret });
             self.clocks.push(Clock::Delay(path.clone(), self.revision, time));
         }
         self.state.remove_claim(session, path, holder.value.len());

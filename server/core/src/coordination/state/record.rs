@@ -19,7 +19,7 @@ impl State {
             Record::Session(session)
         }));
         for (path, name) in &self.names {
-            let Name { kind, holders, queue, delayed, .. } = name;
+            let Name { kind, holders, queue, reservation: delayed, .. } = name;
             records.push(Record::Name { path: path.clone(), kind: *kind, delayed: *delayed });
             records.extend(holders.iter().map(|(session, holder)| Record::Holder {
                 path: path.clone(),
@@ -62,7 +62,7 @@ impl State {
             Record::Session(session) => self.add_session(session),
             Record::Name { path, kind, delayed } => {
                 let mut name = Name::new(kind);
-                name.delayed = delayed;
+                name.reservation = delayed;
                 self.names.insert(path, name);
             }
             Record::Holder { path, session, holder } => {

@@ -1,6 +1,6 @@
 //! A session: its properties, its names and barriers, and its completed requests.
 
-use super::{Remembered, RequestKey, Session, changes::SessionInfo};
+use super::{CompletedRequest, RequestKey, Session, changes::SessionInfo};
 use crate::{
     types::{Path, SessionId},
     wire::{Act, Done, Opening},
@@ -50,7 +50,7 @@ impl Session {
     }
 
     /// Returns the completed request with this id, if it is remembered.
-    pub(super) fn find_completed(&self, id: &RequestKey) -> Option<&Remembered> {
+    pub(super) fn find_completed(&self, id: &RequestKey) -> Option<&CompletedRequest> {
         self.done.iter().rev().find(|known| known.id == *id)
     }
 
@@ -58,7 +58,7 @@ impl Session {
         if self.done.len() == MAX_REMEMBERED {
             self.done.pop_front();
         }
-        self.done.push_back(Remembered { id, action: action_key(act), done });
+        self.done.push_back(CompletedRequest { id, action: action_key(act), done });
     }
 }
 

@@ -227,9 +227,9 @@ fn delay_reserves_lock_only_after_unclean_end() {
     assert_eq!(fixture.lock(b, Mode::Exclusive, false), Err(Denial::Delayed));
     fixture.request(Some(b), None, Act::Acquire(claim(Mode::Exclusive, true, delay))).unwrap();
     assert_eq!(fixture.holders(), []);
-    fixture.apply(EntryKind::DelayOver { path: path("lock"), since: Revision(1) }).unwrap();
+    fixture.apply(EntryKind::ReservationExpired { path: path("lock"), since: Revision(1) }).unwrap();
     assert_eq!(fixture.holders(), [], "of another time");
-    fixture.apply(EntryKind::DelayOver { path: path("lock"), since }).unwrap();
+    fixture.apply(EntryKind::ReservationExpired { path: path("lock"), since }).unwrap();
     assert_eq!(fixture.holders(), [b]);
     let c = fixture.open();
     fixture.request(Some(b), None, Act::Close).unwrap();
@@ -271,10 +271,10 @@ fn s1_a_delay_counts_from_when_a_lost_member_could_act_last() {
         fixture.request(Some(session), None, Act::Acquire(claim(Mode::Exclusive, true, delay))).unwrap();
         let EntryKind::Begin(base) = begin(&[member("n1", "a"), member("n2", "b")]) else { panic!("no beginning") };
         fixture.apply(EntryKind::Begin(Begin { over: Duration::from_millis(inactive_for), ..base })).unwrap();
-        let delayed = fixture.state.name("lock").and_then(|name| name.delayed);
+        let delayed = fixture.state.name("lock").and_then(|name| name.reservation);
         assert_eq!(delayed.map(|delay| delay.time), remaining.map(Duration::from_millis));
         if let Some(delay) = delayed {
-            fixture.apply(EntryKind::DelayOver { path: path("lock"), since: delay.since }).unwrap();
+            fixture.apply(EntryKind::ReservationExpired { path: path("lock"), since: delay.since }).unwrap();
         }
     }
 }
@@ -317,7 +317,7 @@ fn s1_no_name_is_granted_during_hold_off() {
     assert_eq!(fixture.lock(b, Mode::Exclusive, true), Ok(Done::Queued { ahead: 1 }));
     fixture.release(a).unwrap();
     assert_eq!(fixture.holders(), []);
-    fixture.apply(EntryKind::HoldOffOver).unwrap();
+    fixture.apply(EntryKind::LostSessionsExpired).unwrap();
     assert_eq!(fixture.holders(), [b]);
     assert!(fixture.request(Some(a), None, bind(true)).is_ok());
 }
@@ -411,7 +411,7 @@ fn operator_ends_hold_off_after_state_loss() {
     assert_eq!(fixture.request(None, None, single), Err(Denial::Delayed), "all names are reserved, not one");
     fixture.request(None, None, Act::EndReservation { path: None }).unwrap();
     assert_eq!((fixture.holders(), fixture.state.is_held_off()), (vec![a], false));
-    fixture.apply(EntryKind::HoldOffOver).unwrap();
+    fixture.apply(EntryKind::LostSessionsExpired).unwrap();
     assert_eq!(fixture.holders(), [a]);
 }
 

@@ -44,11 +44,12 @@ impl Catalog {
 
     /// Sets `removal` in each duty: the first catalog revision in which one of its resources lost its service.
     pub(in crate::database) fn update_removals(&mut self) {
-        let removal = |slot: &Slot, usage: &Usage, known: Option<u64>| {
+        let removal = |slot: &Slot, usage: &Usage, recorded: Option<u64>| {
             let removed = Some(&slot.service).filter(|name| !self.services.contains_key(*name));
             let names = self.former_members(usage).map(|(name, _)| name).chain(removed);
-            let revisions = names.map(|name| self.fencing.acquisitions.get(name).copied().unwrap_or(self.revision));
-            revisions.min().map(|revision| revision.min(known.unwrap_or(revision)))
+            let revisions =
+                names.map(|name| self.fencing.resource_revisions.get(name).copied().unwrap_or(self.revision));
+            revisions.min().map(|revision| revision.min(recorded.unwrap_or(revision)))
         };
         let removals: Vec<_> =
             self.fencing.duties.iter().map(|(slot, duty)| removal(slot, &duty.usage, duty.removal)).collect();

@@ -89,7 +89,7 @@ impl Catalog {
             ("services", self.services.len(), MAX_SERVICES),
             ("instances of all services", instances, MAX_TOTAL_INSTANCES),
             ("drained nodes", self.drained.len(), MAX_DRAINED),
-            ("scopes in maintenance", self.maintained.len(), MAX_DRAINED),
+            ("scopes in maintenance", self.in_maintenance.len(), MAX_DRAINED),
             ("bytes of all definitions", bytes, MAX_CATALOG_BYTES),
         ] {
             if count > limit {

@@ -69,7 +69,7 @@ impl Integration {
         }
         let mut unknown: BTreeMap<ViewId, NodeName> = BTreeMap::new();
         for (name, head) in &lead.heads {
-            if let Some(head) = head.as_ref().filter(|head| !self.history.is_settled(head)) {
+            if let Some(head) = head.as_ref().filter(|head| !self.history.is_known_or_dropped(head)) {
                 unknown.insert(head.clone(), name.clone());
             }
         }

@@ -165,14 +165,14 @@ impl Integration {
         if !self.in_view || !self.stable {
             return true;
         }
-        let same =
+        let has_same_members =
             current.members.len() == self.map.len() && self.map.iter().all(|identity| current.contains(identity));
-        let behind = |name: &NodeName| {
+        let reports_other_view = |name: &NodeName| {
             let report = self.reports.get(name);
             *name != self.me.name
                 && report.is_some_and(|report| report.unsettled || report.view.as_ref() > Some(&current.id))
         };
-        !same || self.map.names().any(behind)
+        !has_same_members || self.map.names().any(reports_other_view)
     }
 
     fn settle(&mut self, settling: Settling, out: Out<'_>) {
@@ -215,21 +215,22 @@ impl Integration {
             }
             _ => None,
         };
-        let gone = |member: &&Member| {
+        let has_left_map = |member: &&Member| {
             let name = &member.identity.name;
             expected.is_none_or(|expected| expected.contains(name)) && self.map.get(name) != Some(&member.identity)
         };
-        if let Some(member) = proposal.members.iter().find(gone) {
+        if let Some(member) = proposal.members.iter().find(has_left_map) {
             return Some(format!("{} became unreachable", member.identity.name));
         }
         let Stage::Leading(lead) = &self.stage else { return None };
-        let early = matches!(lead.phase, Phase::Promising(_) | Phase::Preparing)
+        let can_still_admit = matches!(lead.phase, Phase::Promising(_) | Phase::Preparing)
             && now.at.since(lead.settling.started) < self.settings.settle_max;
         // A lost member that returns is not a newcomer: it joins again only after it has been stable for a while.
         // Admitting it at once would change the view, and its next outage would change the view again (V6).
         let was_member = |identity: &Identity| self.current.as_ref().is_some_and(|view| view.contains(identity));
-        let new = |identity: &&Identity| proposal.members.get(&identity.name).is_none() && !was_member(identity);
-        let newcomer = self.map.iter().find(new).filter(|_| early)?;
+        let is_newcomer =
+            |identity: &&Identity| proposal.members.get(&identity.name).is_none() && !was_member(identity);
+        let newcomer = self.map.iter().find(is_newcomer).filter(|_| can_still_admit)?;
         Some(format!("{} became reachable", newcomer.name))
     }
 

@@ -37,7 +37,7 @@ pub(super) struct Checks {
     first_due: Instant,
     by_target: BTreeMap<NodeName, Vec<DeviceCheck>>,
     /// Members that a device has reported as off, and when. If such a member still reports, the device is distrusted.
-    suspects: BTreeMap<(DeviceName, NodeName), Instant>,
+    reported_off: BTreeMap<(DeviceName, NodeName), Instant>,
     /// Members that a power-off test may have switched off by mistake, and when.
     unconfirmed: BTreeMap<NodeName, Instant>,
 }
@@ -55,9 +55,9 @@ impl Checks {
 
     /// Notes that a device reports a node as off. A member may just have failed, so only its next report proves the
     /// device wrong.
-    pub fn add_suspect(&mut self, input: &Input<'_>, device: &DeviceName, node: &NodeName) {
+    pub fn note_reported_off(&mut self, input: &Input<'_>, device: &DeviceName, node: &NodeName) {
         if input.members.contains(&node) {
-            self.suspects.entry((device.clone(), node.clone())).or_insert(input.now);
+            self.reported_off.entry((device.clone(), node.clone())).or_insert(input.now);
         }
     }
 }
@@ -84,8 +84,10 @@ impl Fencer {
     pub fn checks_of(&self, target: &NodeName, state: &FenceState) -> Vec<DeviceCheck> {
         let mut checks = self.checks.by_target.get(target).cloned().unwrap_or_default();
         for check in &mut checks {
-            let pair = (check.device.clone(), target.clone());
-            check.result.take_if(|_| self.checks.suspects.contains_key(&pair) && !state.distrusted.contains(&pair));
+            let device_and_node = (check.device.clone(), target.clone());
+            check.result.take_if(|_| {
+                self.checks.reported_off.contains_key(&device_and_node) && !state.distrusted.contains(&device_and_node)
+            });
         }
         checks
     }
@@ -100,9 +102,9 @@ impl Fencer {
     }
 
     /// Returns the members whose next report would show that a device has not switched them off.
-    pub fn suspects(&self, now: Instant) -> impl Iterator<Item = &NodeName> {
+    pub fn members_to_poll(&self, now: Instant) -> impl Iterator<Item = &NodeName> {
         let entries =
-            self.checks.suspects.iter().map(|((_, node), since)| (node, since)).chain(&self.checks.unconfirmed);
+            self.checks.reported_off.iter().map(|((_, node), since)| (node, since)).chain(&self.checks.unconfirmed);
         entries.filter(move |(_, since)| now.since(**since) >= MAX_REPORT_DELAY).map(|(node, _)| node)
     }
 
@@ -116,7 +118,7 @@ impl Fencer {
         if self.awaits_reports() {
             return;
         }
-        for ((device, node), since) in self.checks.suspects.clone() {
+        for ((device, node), since) in self.checks.reported_off.clone() {
             if node == *from && now.since(since) >= MAX_REPORT_DELAY {
                 self.record(FenceChange::Trust(device, node, false));
             }
@@ -128,7 +130,9 @@ impl Fencer {
         if jobs.any(|(_, job, _)| job.action == FenceAction::Off && input.state.has_test(&job.target)) {
             self.checks.unconfirmed = input.members.iter().map(|node| ((*node).clone(), input.now)).collect();
         }
-        self.checks.suspects.retain(|pair, _| !input.state.distrusted.contains(pair) || input.state.has_test(&pair.1));
+        self.checks.reported_off.retain(|device_and_node, _| {
+            !input.state.distrusted.contains(device_and_node) || input.state.has_test(&device_and_node.1)
+        });
         let mut by_target = core::mem::take(&mut self.checks.by_target);
         for (target, checks) in &mut by_target {
             checks.iter_mut().for_each(|check| self.step_check(input, target, check));
@@ -149,7 +153,7 @@ impl Fencer {
         let Some(result) = check.job.and_then(|id| self.jobs.finish(input.now, id)) else { return };
         // A device that switches the wrong machine also says "on". So no check restores trust.
         if result == FenceResult::Off && !input.state.power_offs.contains(&(check.device.clone(), target.clone())) {
-            self.checks.add_suspect(input, &check.device, target);
+            self.checks.note_reported_off(input, &check.device, target);
         }
         (check.job, check.due, check.result) = (None, input.now + CHECK_INTERVAL, Some(result));
     }

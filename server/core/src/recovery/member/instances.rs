@@ -243,9 +243,9 @@ impl Member {
             self.toggle_maintenance(slot, out);
         }
         let Some(unit) = self.units.get(slot).filter(|unit| !unit.keep_sent) else { return };
-        let (want, state, exclusive) = (unit.desired, unit.state, unit.service.is_exclusive());
+        let (desired, state, exclusive) = (unit.desired, unit.state, unit.service.is_exclusive());
         let idle = matches!(state, State::Stray | State::Waiting | State::Claiming | State::Backoff(_));
-        if want == DesiredState::Run && idle && !unit.may_start {
+        if desired == DesiredState::Run && idle && !unit.may_start {
             // The order was to keep the instance running, but it is gone. It starts again when its dependencies are
             // ready.
             return;
@@ -253,7 +253,7 @@ impl Member {
         let are_names_synced = self.primary.as_ref().is_some_and(|(epoch, _)| *epoch == self.names_epoch);
         let has_name = !exclusive || self.claims.token(slot).is_some() && are_names_synced;
         let may_begin = self.may_begin(unit, now);
-        match (want, state) {
+        match (desired, state) {
             (DesiredState::Stop, State::Stray | State::Starting(_) | State::Ready | State::Frozen) => {
                 let timeout = unit.service.stop_timeout;
                 self.stop(now, slot, timeout, false, out);

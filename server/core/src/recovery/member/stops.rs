@@ -48,7 +48,7 @@ impl Member {
     }
 
     /// Returns the services before an instance in its group, by the definitions with which they run here.
-    pub(super) fn earlier_members<'a>(&'a self, unit: &'a Unit) -> impl Iterator<Item = &'a ServiceName> {
+    pub(super) fn earlier_in_group<'a>(&'a self, unit: &'a Unit) -> impl Iterator<Item = &'a ServiceName> {
         let earlier = |name: &&ServiceName| {
             self.units.values().find(|other| other.service.name == **name)?.service.placement.with.as_ref()
         };
@@ -63,7 +63,7 @@ impl Member {
         !self.leaving
             && self.claims.token(slot).is_some()
             && self.units.get(slot).is_some_and(|unit| !self.is_right_expired(unit, now))
-            && stuck.any(|unit| self.earlier_members(unit).any(|name| *name == slot.service))
+            && stuck.any(|unit| self.earlier_in_group(unit).any(|name| *name == slot.service))
     }
 
     /// Stops an instance that has lost its name, within its `loss_timeout`. A duty keeps other nodes from starting the
@@ -71,8 +71,8 @@ impl Member {
     /// enforces that limit.
     pub(super) fn on_name_lost(&mut self, now: Instant, slot: &Slot, reason: &str, out: Out<'_>) {
         let has_dependents = self.dependents(slot).next().is_some();
-        let has_duty = self.units.get(slot).filter(|unit| unit.has_duty());
-        let remaining = has_duty.map_or(Duration::ZERO, |unit| self.deadline(unit).since(now));
+        let unit_with_duty = self.units.get(slot).filter(|unit| unit.has_duty());
+        let remaining = unit_with_duty.map_or(Duration::ZERO, |unit| self.deadline(unit).since(now));
         let Some(unit) = self.units.get_mut(slot).filter(|unit| !unit.keep_sent) else { return };
         self.dirty.insert(slot.clone());
         if unit.is_live() {
@@ -118,7 +118,7 @@ impl Member {
 
     /// Stops or pauses the instances whose right to run has expired, and the instances whose dependents have ended.
     pub fn check_rights(&mut self, now: Instant, out: Out<'_>) {
-        let is_due = |(slot, unit): &(&Slot, &Unit)| match unit.deferred_stop {
+        let must_stop = |(slot, unit): &(&Slot, &Unit)| match unit.deferred_stop {
             Some((until, _)) => (until <= now || !self.awaits_dependents(slot)) && !self.is_pinned(now, slot),
             None => {
                 let lacks_quorum =
@@ -128,7 +128,7 @@ impl Member {
                         || lacks_quorum && !self.dependents(slot).any(Unit::needs_right))
             }
         };
-        let slots: Vec<Slot> = self.units.iter().filter(is_due).map(|(slot, _)| slot.clone()).collect();
+        let slots: Vec<Slot> = self.units.iter().filter(must_stop).map(|(slot, _)| slot.clone()).collect();
         for slot in slots {
             let Some(unit) = self.units.get_mut(&slot) else { continue };
             if let (Some((_, timeout)), State::Stopping { failed }) = (unit.deferred_stop, unit.state) {
@@ -233,8 +233,8 @@ impl Member {
             }
         }
         self.send_dependents(out);
-        if self.shutdown.is_some() && self.leave_timeout().is_some() {
-            self.shutdown = Some(now);
+        if self.shutdown_busy_at.is_some() && self.leave_timeout().is_some() {
+            self.shutdown_busy_at = Some(now);
         }
     }
 
@@ -278,7 +278,7 @@ impl Member {
     /// Returns the time at which the agent leaves, if the cluster shuts down. The time is postponed while services
     /// stop.
     pub fn shutdown_time(&self) -> Option<Instant> {
-        self.shutdown.map(|last| last + SHUTDOWN_LINGER)
+        self.shutdown_busy_at.map(|last| last + SHUTDOWN_LINGER)
     }
 }
 

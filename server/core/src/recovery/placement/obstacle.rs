@@ -85,50 +85,50 @@ impl fmt::Display for Obstacle {
 
 impl Placer<'_> {
     /// Returns the reason why none of these instances of a service can run on a node.
-    pub(super) fn obstacle(&self, service: &Service, slots: &[Slot], site: &PlacementHost) -> Option<Obstacle> {
+    pub(super) fn obstacle(&self, service: &Service, slots: &[Slot], host: &PlacementHost) -> Option<Obstacle> {
         let placement = &service.placement;
-        if !site.runs_services {
+        if !host.runs_services {
             return Some(Obstacle::Witness);
         }
-        if let Some(ticket) = service.ticket.as_ref().filter(|ticket| !self.has_ticket(service, ticket, site)) {
+        if let Some(ticket) = service.ticket.as_ref().filter(|ticket| !self.has_ticket(service, ticket, host)) {
             return Some(Obstacle::Ticket(ticket.clone()));
         }
-        if !placement.allows(&site.name) {
+        if !placement.allows(&host.name) {
             return Some(Obstacle::Unlisted);
         }
-        if site.leaving {
+        if host.leaving {
             return Some(Obstacle::Leaving);
         }
-        let is_finished = |slot: &Slot| self.catalog.is_finished(slot, &site.name);
+        let is_finished = |slot: &Slot| self.catalog.is_finished(slot, &host.name);
         // Only a short grace forces an early stop: a long one may outlast a restart, and allows an orderly stop.
         let needs_quorum = service.without_quorum == WithoutQuorum::Stop && service.grace < service.stop_timeout;
         if self.facts.quorum_ends && needs_quorum && !slots.iter().any(is_finished) {
             return Some(Obstacle::QuorumEnds);
         }
-        if self.catalog.is_maintained(&service.name, &site.name) && !slots.iter().any(is_finished) {
+        if self.catalog.is_maintained(&service.name, &host.name) && !slots.iter().any(is_finished) {
             return Some(Obstacle::Maintenance);
         }
-        if self.catalog.drained.contains_key(&site.name)
-            && !self.follows_maintenance(service, site)
-            && !self.is_immobile(service, site)
+        if self.catalog.drained.contains_key(&host.name)
+            && !self.follows_maintenance(service, host)
+            && !self.is_immobile(service, host)
         {
             return Some(Obstacle::Drained);
         }
-        if let Some(reason) = self.facts.site_obstacles.get(&(service.name.clone(), site.name.clone())) {
+        if let Some(reason) = self.facts.site_obstacles.get(&(service.name.clone(), host.name.clone())) {
             return Some(Obstacle::Site(reason.clone()));
         }
-        if let Some(obstacle) = self.unmet_need(service, site) {
+        if let Some(obstacle) = self.unmet_need(service, host) {
             return Some(obstacle);
         }
-        if self.is_placed_on(&service.name, site) {
+        if self.is_placed_on(&service.name, host) {
             return Some(Obstacle::Occupied);
         }
-        if let Some(with) = placement.with.as_ref().filter(|with| !self.is_placed_on(with, site)) {
+        if let Some(with) = placement.with.as_ref().filter(|with| !self.is_placed_on(with, host)) {
             return Some(Obstacle::MissingColocated(with.clone()));
         }
         let apart = self
             .anti_affinities(service)
-            .find(|other| self.is_placed_on(other, site))
+            .find(|other| self.is_placed_on(other, host))
             .map(|other| Obstacle::Apart(other.clone()));
         apart
             .or_else(|| {
@@ -138,19 +138,19 @@ impl Placer<'_> {
     }
 
     /// Returns whether a service runs beside an earlier member of its group that maintenance keeps on the node (U9).
-    fn follows_maintenance(&self, service: &Service, site: &PlacementHost) -> bool {
-        let is_pinned = |member: &Service| {
-            self.catalog.is_maintained(&member.name, &site.name) && self.is_placed_on(&member.name, site)
+    fn follows_maintenance(&self, service: &Service, host: &PlacementHost) -> bool {
+        let is_pinned = |earlier: &Service| {
+            self.catalog.is_maintained(&earlier.name, &host.name) && self.is_placed_on(&earlier.name, host)
         };
-        !self.catalog.maintained.is_empty()
-            && self.is_running_on(&service.name, site)
+        !self.catalog.in_maintenance.is_empty()
+            && self.is_running_on(&service.name, host)
             && self.catalog.group_chain(service).skip(1).any(is_pinned)
     }
 
     /// Returns the obstacle of a service that does not run, and starts `after` a service that waits for fencing.
     fn awaited_proof(&self, service: &Service) -> Option<Obstacle> {
         let awaits_proof = |dependency: &&ServiceName| {
-            let obstacles = self.goal.unplaced.get(&Slot { service: (*dependency).clone(), index: 0 });
+            let obstacles = self.result.unplaced.get(&Slot { service: (*dependency).clone(), index: 0 });
             !self.assigned.contains_key(*dependency)
                 && obstacles.is_some_and(|all| {
                     all.iter().any(|(_, reason)| matches!(reason, Obstacle::Unfenced | Obstacle::After(_)))
@@ -164,17 +164,17 @@ impl Placer<'_> {
     pub(super) fn unmet_need(
         &self,
         Service { name, placement, .. }: &Service,
-        site: &PlacementHost,
+        host: &PlacementHost,
     ) -> Option<Obstacle> {
-        let label = placement.selector.iter().find(|label| !site.labels.contains(label));
+        let label = placement.selector.iter().find(|label| !host.labels.contains(label));
         let network =
-            placement.network.as_ref().filter(|_| !self.facts.in_grace.contains(&(name.clone(), site.name.clone())));
-        label.map(|(key, _)| Obstacle::Label(key.clone())).or_else(|| self.network_obstacle(network?, site))
+            placement.network.as_ref().filter(|_| !self.facts.in_grace.contains(&(name.clone(), host.name.clone())));
+        label.map(|(key, _)| Obstacle::Label(key.clone())).or_else(|| self.network_obstacle(network?, host))
     }
 
     /// Whether the cluster has the ticket of a service. While that is not known, running instances stay on their nodes.
-    fn has_ticket(&self, service: &Service, ticket: &ServiceName, site: &PlacementHost) -> bool {
-        self.facts.tickets.as_ref().map_or_else(|| self.is_running_on(&service.name, site), |all| all.contains(ticket))
+    fn has_ticket(&self, service: &Service, ticket: &ServiceName, host: &PlacementHost) -> bool {
+        self.facts.tickets.as_ref().map_or_else(|| self.is_running_on(&service.name, host), |all| all.contains(ticket))
     }
 
     /// Returns a required service that runs nowhere. If that service may run in maintenance, running instances
@@ -189,12 +189,12 @@ impl Placer<'_> {
 
     /// Returns the reason why a service that needs a network cannot run on a node. If no node reaches others over the
     /// network, a carrier is enough.
-    fn network_obstacle(&self, network: &Network, site: &PlacementHost) -> Option<Obstacle> {
-        let reach = |site: &PlacementHost| site.networks.get(network).copied();
-        match reach(site) {
+    fn network_obstacle(&self, network: &Network, host: &PlacementHost) -> Option<Obstacle> {
+        let reach = |host: &PlacementHost| host.networks.get(network).copied();
+        match reach(host) {
             None => Some(Obstacle::NoNetwork(network.clone())),
             Some(Reach::Down) => Some(Obstacle::NoCarrier(network.clone())),
-            Some(Reach::Alone) if self.facts.hosts.iter().any(|site| reach(site) == Some(Reach::Linked)) => {
+            Some(Reach::Alone) if self.facts.hosts.iter().any(|host| reach(host) == Some(Reach::Linked)) => {
                 Some(Obstacle::CutOff(network.clone()))
             }
             Some(Reach::Alone | Reach::Linked) => None,

@@ -7,7 +7,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{Goal, Obstacle, PlacementFacts, PlacementHost, place};
+use super::{Obstacle, PlacementFacts, PlacementHost, TargetPlacement, place};
 use crate::{
     database::catalog::{
         Catalog, Edit, Intent, Scope,
@@ -47,16 +47,16 @@ fn facts() -> PlacementFacts {
     PlacementFacts { hosts: sites(&[("n1", "a"), ("n2", "a"), ("n3", "b")]), ..PlacementFacts::default() }
 }
 
-fn goal_for(catalog: &Catalog, facts: &PlacementFacts) -> Goal {
+fn goal_for(catalog: &Catalog, facts: &PlacementFacts) -> TargetPlacement {
     place(catalog, &catalog.levels(), facts)
 }
 
-fn hosts(goal: &Goal, service: &str) -> Vec<String> {
+fn hosts(goal: &TargetPlacement, service: &str) -> Vec<String> {
     let units = goal.units.iter().filter(|(slot, _)| slot.service == name(service));
     units.map(|(_, node)| alloc::format!("{node}")).collect()
 }
 
-fn obstacles(goal: &Goal) -> Vec<Obstacle> {
+fn obstacles(goal: &TargetPlacement) -> Vec<Obstacle> {
     goal.unplaced.values().flat_map(|all| all.iter()).map(|(_, obstacle)| obstacle.clone()).collect()
 }
 

@@ -49,7 +49,7 @@ impl Primary {
             if !service.dependencies().all(|dependency| settled.contains(dependency)) {
                 continue;
             }
-            let is_done = |(slot, node): &(Slot, NodeName)| {
+            let is_settled = |(slot, node): &(Slot, NodeName)| {
                 let is_exempt =
                     |unit: &UnitReport| unit.late || unit.in_maintenance || is_unmanaged(&self.catalog, unit, node);
                 self.is_finished(slot, node)
@@ -58,7 +58,7 @@ impl Primary {
                     || self.lacks_requirement(&service.requires, node, &settled)
                     || self.lacks_storage(service, node, &Units::new())
             };
-            if of_service(&self.goal.units, &service.name).all(is_done) {
+            if of_service(&self.placement.units, &service.name).all(is_settled) {
                 settled.insert(&service.name);
             }
         }
@@ -81,17 +81,18 @@ impl Primary {
         if !participants.iter().all(|(_, participant)| has_stopped(participant)) {
             return Stage::Prepare;
         }
-        let open = self.goal.units.iter().map(|(slot, _)| &slot.service).filter(|service| !settled.contains(service));
+        let open =
+            self.placement.units.iter().map(|(slot, _)| &slot.service).filter(|service| !settled.contains(service));
         let takeovers = self.pending_takeovers().map(|(slot, _)| &slot.service);
         let units = open.chain(takeovers).chain(self.rollouts.active()).map(|service| self.level_of(service));
-        let waits = |(node, participant): &(&NodeName, &ParticipantReport), phase: Phase| {
+        let is_awaited = |(node, participant): &(&NodeName, &ParticipantReport), phase: Phase| {
             let has_finished = participant.phase > phase || participant.phase == phase && participant.done;
             !has_finished && !self.lacks_requirement(&participant.requires, node, settled)
         };
-        let late = participants.iter().filter(|entry| waits(entry, Phase::Recover));
+        let late = participants.iter().filter(|entry| is_awaited(entry, Phase::Recover));
         match units.chain(late.map(|(_, participant)| self.participant_level(participant))).min() {
             Some(level) => Stage::Level(level),
-            None if participants.iter().any(|entry| waits(entry, Phase::Resume)) => Stage::Resume,
+            None if participants.iter().any(|entry| is_awaited(entry, Phase::Resume)) => Stage::Resume,
             None => Stage::Recovered,
         }
     }

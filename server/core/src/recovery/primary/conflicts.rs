@@ -25,8 +25,8 @@ type Unit = (Slot, NodeName);
 /// Index of the duties by the resources that they use: the services of their group, and named storage.
 #[derive(Clone, Hash, Debug, Default)]
 pub(super) struct UsageIndex {
-    members: BTreeMap<ServiceName, Vec<Unit>>,
-    storage: BTreeMap<String, Vec<(Storage, Unit)>>,
+    by_service: BTreeMap<ServiceName, Vec<Unit>>,
+    by_storage: BTreeMap<String, Vec<(Storage, Unit)>>,
     /// The duties with a resource that has lost its service.
     removals: Vec<Slot>,
 }
@@ -48,10 +48,10 @@ impl UsageIndex {
                 usage.members.extend(catalog.usage(service).members);
             }
             for (name, _) in usage.members {
-                index.members.entry(name).or_default().push(unit.clone());
+                index.by_service.entry(name).or_default().push(unit.clone());
             }
             for storage in usage.storage {
-                index.storage.entry(storage.name.clone()).or_default().push((storage, unit.clone()));
+                index.by_storage.entry(storage.name.clone()).or_default().push((storage, unit.clone()));
             }
             index.removals.extend(duty.removal.map(|_| slot.clone()));
         }
@@ -69,9 +69,10 @@ impl Primary {
     ) -> impl Iterator<Item = Conflict<'a>> {
         let conflict = |slot: &'a Slot| Some(Conflict { slot, duty: self.catalog.fencing.duties.get(slot)? });
         let index = &self.usage_index;
-        let group = self.catalog.single_members(service).filter_map(|member| index.members.get(&member.name)).flatten();
+        let group =
+            self.catalog.single_members(service).filter_map(|member| index.by_service.get(&member.name)).flatten();
         let storage = service.resource.storage.iter().flat_map(|needed| {
-            let users = index.storage.get(&needed.name).into_iter().flatten();
+            let users = index.by_storage.get(&needed.name).into_iter().flatten();
             users.filter(|(other, _)| other.overlaps(needed)).map(|(_, unit)| unit)
         });
         let elsewhere = group.chain(storage).filter(move |(other, at)| other != slot && at != node);
@@ -89,7 +90,8 @@ impl Primary {
         let is_removed = !catalog.services.contains_key(&slot.service);
         let is_guarded =
             service.is_storage() || service.failover == Failover::Manual || catalog.requires_fencing(service);
-        let is_later = catalog.fencing.acquisitions.get(&service.name).is_some_and(|revision| *revision >= removal);
+        let is_later =
+            catalog.fencing.resource_revisions.get(&service.name).is_some_and(|revision| *revision >= removal);
         let is_same = || catalog.former_members(&duty.usage).any(|(_, old)| *old == service.resource.fingerprint);
         // An instance that waits for its turn in a rolling change is no conflict, or two changes would deadlock.
         let awaits_turn = || self.rollouts.queued.contains(&((*slot).clone(), duty.holder.name.clone()));
@@ -102,9 +104,9 @@ impl Primary {
         let previous = self.catalog.previous.get(&service.name).map(|old| old.version).filter(|version| *version != 0);
         let first_version = previous.map_or(service.version, |version| version.min(service.version));
         // A node repeats a failed stop, which would also stop the new resource, so that duty blocks the start too.
-        let is_open = self.reporting_member(duty).is_none() || duty.kind != DutyKind::Timed;
+        let is_blocking = self.reporting_member(duty).is_none() || duty.kind != DutyKind::Timed;
         let may_be_same = service.safeguards.is_resource || removal == first_version;
-        removal <= first_version && (self.required_duty(service).is_some() || may_be_same && is_open)
+        removal <= first_version && (self.required_duty(service).is_some() || may_be_same && is_blocking)
     }
 
     /// Returns the text that explains a wait for a conflict.

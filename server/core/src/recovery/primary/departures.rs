@@ -99,12 +99,12 @@ impl Primary {
         for (node, member) in &mut self.members {
             let has_duty = |slot| self.catalog.fencing.duties.get(slot).is_some_and(|duty| duty.holder.name == *node);
             // The duty of a failed stop is recorded, so the node may leave while it holds that duty.
-            let stays = |unit: &UnitReport| {
+            let may_keep_duty = |unit: &UnitReport| {
                 unit.in_maintenance || is_unmanaged(&self.catalog, unit, node) || unit.safety.is_stuck && unit.late
             };
             let may_leave = member.host.leaving
                 && may_leave(node)
-                && member.units.values().all(|unit| stays(unit) || !has_duty(&unit.slot));
+                && member.units.values().all(|unit| may_keep_duty(unit) || !has_duty(&unit.slot));
             has_changed |= core::mem::replace(&mut member.may_leave, may_leave) != may_leave;
         }
         has_changed

@@ -65,9 +65,9 @@ impl Primary {
     /// Returns the member that can report for the holder of a duty. It has the same data folder, so it knows what the
     /// holder has left running.
     pub(super) fn reporting_member(&self, duty: &Duty) -> Option<&MemberRecord> {
-        let is_heir =
+        let has_same_data_folder =
             |member: &&MemberRecord| member.safety.as_ref().is_none_or(|safety| safety.succeeds(&duty.holder));
-        self.members.get(&duty.holder.name).filter(is_heir)
+        self.members.get(&duty.holder.name).filter(has_same_data_folder)
     }
 
     /// Notes the duties that a runner ends while its killed agent is still a member. The last report of that agent must
@@ -110,7 +110,7 @@ impl Primary {
     fn idle_proof_slots(&self) -> impl Iterator<Item = Slot> {
         let units = self.reported_units().filter(|(unit, _)| unit.state.is_live() && !unit.safety.is_stray);
         let live: BTreeSet<_> = units.map(|(unit, _)| &unit.slot).collect();
-        self.catalog.proof_slots().filter(move |slot| !live.contains(slot))
+        self.catalog.slots_needing_proof().filter(move |slot| !live.contains(slot))
     }
 
     /// Returns the kind of duty that a service needs before it starts; none if it needs no duty.
@@ -145,10 +145,10 @@ impl Primary {
                 let mut services: Vec<_> =
                     live.filter_map(|unit| self.catalog.definition(&unit.slot.service, unit.version)).collect();
                 // The duty of storage must cover a dependent from its first moment, so planned instances count too.
-                let goal = self.goal.units.iter().filter(|(slot, node)| {
+                let planned = self.placement.units.iter().filter(|(slot, node)| {
                     *node == member.host.name && member.units.get(slot).is_none_or(|unit| !unit.state.is_live())
                 });
-                let next = goal.filter_map(|(slot, _)| self.catalog.services.get(&slot.service));
+                let next = planned.filter_map(|(slot, _)| self.catalog.services.get(&slot.service));
                 services.extend(next.filter(|service| self.catalog.requires_fencing(service)));
                 services.sort_by_cached_key(|service| Reverse(self.levels.get(&service.name)));
                 member.stop_delays = stop_delays(services.into_iter().map(AsRef::as_ref));
@@ -160,10 +160,11 @@ impl Primary {
         self.drop_conflicting_duties(&mut wanted);
         let reporter = |duty: &Duty| self.reporting_member(duty).and_then(|member| member.safety.as_ref());
         let is_over = |slot: &Slot, duty: &Duty| reporter(duty).is_some() && !wanted.contains_key(slot);
-        let is_proof = |duty: &Duty| duty.kind != DutyKind::Timed && self.has_returned(duty);
+        let records_proof = |duty: &Duty| duty.kind != DutyKind::Timed && self.has_returned(duty);
         let state = &self.catalog.fencing;
-        let mut changes = state.release_changes(None, |slot, duty| is_over(slot, duty) && !is_proof(duty));
-        changes.extend(state.release_changes(Some(&Proof::Node), |slot, duty| is_over(slot, duty) && is_proof(duty)));
+        let mut changes = state.release_changes(None, |slot, duty| is_over(slot, duty) && !records_proof(duty));
+        changes
+            .extend(state.release_changes(Some(&Proof::Node), |slot, duty| is_over(slot, duty) && records_proof(duty)));
         let new = wanted.into_iter().filter(|(slot, duty)| duties.get(*slot) != Some(duty));
         changes.extend(new.map(|(slot, duty)| FenceChange::Begin(slot.clone(), duty)));
         let upgrade = |duty: &Duty| Duty { kind: DutyKind::Fencing, ..duty.clone() };
@@ -192,15 +193,15 @@ impl Primary {
         let safety = member.safety.as_ref().filter(|_| unit.safety.serial != 0 && !self.is_seat)?;
         let holder = &safety.identity;
         let recorded = self.catalog.fencing.duties.get(&unit.slot);
-        let continues = |duty: &Duty| match duty.holder == *holder {
+        let continues_duty = |duty: &Duty| match duty.holder == *holder {
             true => duty.serial == unit.safety.serial || unit.state.is_live(),
             false => safety.succeeds(&duty.holder) && unit.state.is_live(),
         };
-        let begins = || {
+        let begins_duty = || {
             (unit.state.is_live() || unit.token.is_some())
                 && !self.runner_releases.contains(&(holder.clone(), unit.safety.serial))
         };
-        if !recorded.map_or_else(begins, continues) {
+        if !recorded.map_or_else(begins_duty, continues_duty) {
             return None;
         }
         let delay = member.stop_delays.get(&unit.slot.service).copied().unwrap_or_default();

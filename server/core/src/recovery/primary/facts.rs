@@ -72,7 +72,7 @@ impl Primary {
         };
         let runs = |unit: &&UnitReport| unit.state.is_live() && unit.state != UnitState::Stopping;
         let units = self.reported_units().map(|(unit, _)| unit);
-        let settled: BTreeSet<&Slot> = units.filter(runs).map(|unit| &unit.slot).collect();
+        let running_slots: BTreeSet<&Slot> = units.filter(runs).map(|unit| &unit.slot).collect();
         let is_down = |unit: &UnitReport| {
             let too_often = |service: &Arc<Service>| unit.tries > service.restart.tries;
             unit.late && self.is_current(unit) && self.service_of(&unit.slot).is_some_and(too_often)
@@ -95,22 +95,22 @@ impl Primary {
                     let is_repeated = |tries: u32| tries > allowed + 1;
                     facts.recent_failures.extend(recorded.and_then(|failure| failure.pause_end).map(|_| at.clone()));
                     facts.failed.extend(recorded.map(|failure| (at, (is_repeated(failure.tries), failure.number))));
-                } else if runs(&unit) || !settled.contains(&unit.slot) {
+                } else if runs(&unit) || !running_slots.contains(&unit.slot) {
                     facts.running.insert((unit.slot.clone(), name.clone()));
                 }
             }
         }
         // Earlier decisions hold until the orders have taken effect, or instances could change places for ever.
-        let decided: BTreeSet<&Slot> = self.goal.units.iter().map(|(slot, _)| slot).collect();
+        let decided: BTreeSet<&Slot> = self.placement.units.iter().map(|(slot, _)| slot).collect();
         facts.running.retain(|(slot, _)| !decided.contains(slot));
-        facts.running.extend(self.goal.units.iter().cloned());
+        facts.running.extend(self.placement.units.iter().cloned());
         self.add_record_facts(&mut facts);
         self.prefer_strays(&mut facts);
         self.add_site_facts(&mut facts);
         // Nothing is started in maintenance, so decisions about instances that do not run there are dropped.
-        let is_there =
+        let is_live_or_finished =
             |(slot, node): &(Slot, NodeName)| self.is_live_on(slot, node) || self.catalog.is_finished(slot, node);
-        facts.running.retain(|unit| !self.catalog.is_maintained(&unit.0.service, &unit.1) || is_there(unit));
+        facts.running.retain(|unit| !self.catalog.is_maintained(&unit.0.service, &unit.1) || is_live_or_finished(unit));
         facts
     }
 }

@@ -20,7 +20,7 @@ impl Primary {
             if !service.placement.keep || service.placement.with.as_ref().is_some_and(|with| services.contains(with)) {
                 services.insert(&service.name);
                 units.extend(
-                    of_service(&self.goal.units, &service.name).filter(|unit| self.is_failing_back(unit)).cloned(),
+                    of_service(&self.placement.units, &service.name).filter(|unit| self.is_failing_back(unit)).cloned(),
                 );
             }
         }

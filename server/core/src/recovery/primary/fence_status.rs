@@ -130,17 +130,18 @@ impl Primary {
         for (name, cause) in self.failed_probes(node) {
             problems.push(format!("the probe of {name} fails there, so that resource can start nowhere: {cause}"));
         }
-        let is_exposed =
+        let needs_device =
             !state.config.devices.is_empty() && duties.iter().any(|(_, duty)| duty.kind == DutyKind::Fencing);
-        if is_exposed && levels.is_empty() && watchdog.is_none() {
+        if needs_device && levels.is_empty() && watchdog.is_none() {
             problems.push("it has no fence device and no watchdog, so its loss needs an operator".into());
         }
         let mut slots: BTreeSet<Slot> = duties.iter().map(|(slot, _)| (*slot).clone()).collect();
         let tickets = self.catalog.unsupervised.iter().filter(|(_, site)| self.is_seat && site == node);
         slots.extend(tickets.map(|(slot, _)| slot.clone()));
-        let is_due = |(name, at): &(ServiceName, NodeName)| at == node && !self.catalog.is_unmanaged(name);
+        let is_suspect_here =
+            |(name, at): &(ServiceName, NodeName)| at == node && !self.catalog.is_movable_by_hand(name);
         let is_doubtful = !self.members.contains_key(node)
-            && (state.former_nodes.contains(node) || state.suspects.iter().any(is_due));
+            && (state.former_nodes.contains(node) || state.suspects.iter().any(is_suspect_here));
         if is_doubtful {
             slots.extend(self.catalog.unaccounted_slots(node));
         }
@@ -203,24 +204,24 @@ impl Primary {
         let (member, failure) = (self.members.get(node), self.fencer.failures.get(node).cloned().unwrap_or_default());
         let lost: Vec<_> = duties.iter().filter(|(_, duty)| self.reporting_member(duty).is_none()).collect();
         let expiries: Option<Vec<_>> = lost.iter().map(|(slot, duty)| self.expiry(slot, duty)).collect();
-        let has = |kind: DutyKind| lost.iter().any(|(_, duty)| duty.kind == kind);
+        let has_lost_duty = |kind: DutyKind| lost.iter().any(|(_, duty)| duty.kind == kind);
         let is_test = self.catalog.fencing.has_test(node);
         let has_failed = self.fencer.has_failed(node);
         if let Some((level, executor)) = self.fencer.progress(node).filter(|_| !has_failed) {
             (FenceStage::Pending, format!("{executor} is switching it off with {}", format_names(level)))
         } else if member.is_none() && self.conditions.rejoining.contains(node) && !lost.is_empty() {
             (FenceStage::Pending, "it is connected again, and joins when its link has been stable".into())
-        } else if !has_failed && member.is_none() && has(DutyKind::Fencing) && self.may_fence(node) {
+        } else if !has_failed && member.is_none() && has_lost_duty(DutyKind::Fencing) && self.may_fence(node) {
             let delay = self.fence_delay(node);
             (FenceStage::Pending, format!("it is switched off unless it returns within {delay:.1?} of its loss"))
         } else if let Some(time) = expiries.into_iter().flatten().max() {
-            let by = if has(DutyKind::Fencing) { "its watchdog" } else { "grace and loss_timeout" };
+            let by = if has_lost_duty(DutyKind::Fencing) { "its watchdog" } else { "grace and loss_timeout" };
             (FenceStage::Pending, format!("the cluster waits {time:.1?} for {by}"))
         } else if has_failed && !is_test {
             blocked(&format!("all levels have failed, and are tried again: {failure}"))
         } else if is_test || self.conditions.expendable.contains(node) {
             (FenceStage::Pending, "its services move away before it is switched off".into())
-        } else if member.is_some_and(|member| self.is_target(member)) {
+        } else if member.is_some_and(|member| self.is_fence_target(member)) {
             (FenceStage::Member, "a stop has failed, and the node is fenced as soon as quorum lasts without it".into())
         } else if lost.is_empty() && !duties.is_empty() && self.is_exempt_by_maintenance(node, false) {
             (FenceStage::Member, "it is not fenced while it, or a service on it, is in maintenance".into())
@@ -230,14 +231,14 @@ impl Primary {
             blocked("it has returned with another data folder, which does not know what was left running")
         } else if self.is_in_maintenance(node) {
             blocked("it is in maintenance, so it is not fenced")
-        } else if has(DutyKind::Fencing) {
+        } else if has_lost_duty(DutyKind::Fencing) {
             blocked("no trusted device and no watchdog can fence it")
         } else if lost.iter().any(|(slot, _)| self.catalog.unsupervised.contains(&((*slot).clone(), node.clone()))) {
             blocked("it has left during maintenance: start its agent")
         } else if lost.iter().all(|(_, duty)| self.is_switched_off(duty)) {
             blocked("it was switched off, but failover is manual")
         } else {
-            blocked(if has(DutyKind::Manual) { "failover is manual" } else { "a stop had failed there" })
+            blocked(if has_lost_duty(DutyKind::Manual) { "failover is manual" } else { "a stop had failed there" })
         }
     }
 

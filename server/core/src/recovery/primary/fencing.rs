@@ -80,16 +80,16 @@ impl Primary {
         };
         Absences {
             leaving: names(&|member| member.host.leaving),
-            targets: names(&|member| self.is_target(member)),
+            targets: names(&|member| self.is_fence_target(member)),
             lost: self.lost_duties().map(|(_, duty)| duty.holder.name.clone()).collect(),
         }
     }
 
     /// Returns whether a member is to be fenced: for a test, or after a failed stop.
-    pub(super) fn is_target(&self, member: &MemberRecord) -> bool {
+    pub(super) fn is_fence_target(&self, member: &MemberRecord) -> bool {
         let state = &self.catalog.fencing;
         !state.config.devices.is_empty()
-            && (member.safety.as_ref().is_some_and(|safety| state.tests.contains(&safety.identity))
+            && (member.safety.as_ref().is_some_and(|safety| state.test_targets.contains(&safety.identity))
                 || self.asks_for_fencing(member))
             && self.may_fence(&member.host.name)
     }
@@ -116,13 +116,13 @@ impl Primary {
 
     /// Returns the instances with fencing that must be ready elsewhere before a test; none for one without a report.
     fn starts_before_test(&self, member: &MemberRecord) -> impl Iterator<Item = Option<&UnitReport>> {
-        let waits = !self.catalog.fencing.has_power_off(&member.host.name) && !self.asks_for_fencing(member);
-        let is_awaited = move |(slot, node): &&(Slot, NodeName)| {
+        let is_before_call = !self.catalog.fencing.has_power_off(&member.host.name) && !self.asks_for_fencing(member);
+        let must_be_ready = move |(slot, node): &&(Slot, NodeName)| {
             let requires_fencing =
                 || self.service_of(slot).is_some_and(|service| self.catalog.requires_fencing(service));
-            waits && requires_fencing() && !self.is_finished(slot, node)
+            is_before_call && requires_fencing() && !self.is_finished(slot, node)
         };
-        self.goal.units.iter().filter(is_awaited).map(|(slot, node)| self.unit(slot, node))
+        self.placement.units.iter().filter(must_be_ready).map(|(slot, node)| self.unit(slot, node))
     }
 
     /// Returns whether a device may switch a node off.
@@ -148,16 +148,16 @@ impl Primary {
     /// Returns whether maintenance exempts a node from fencing by devices, as a member or as a lost node.
     pub(super) fn is_exempt_by_maintenance(&self, node: &NodeName, is_member: bool) -> bool {
         // A service with several instances is in maintenance everywhere, so it counts only if it was named itself.
-        let is_relevant = |name: &ServiceName| {
+        let exempts_node = |name: &ServiceName| {
             let service = self.catalog.services.get(name);
             // On a lost node only services with fencing count, so that no other delays the failover of storage.
             (is_member || service.is_some_and(|definition| self.catalog.requires_fencing(definition)))
-                && (self.catalog.maintained.contains_key(&Scope::Service(name.clone()))
+                && (self.catalog.in_maintenance.contains_key(&Scope::Service(name.clone()))
                     || service.is_some_and(|service| service.is_single()))
         };
-        [Scope::Cluster, Scope::Node(node.clone())].iter().any(|scope| self.catalog.maintained.contains_key(scope))
+        [Scope::Cluster, Scope::Node(node.clone())].iter().any(|scope| self.catalog.in_maintenance.contains_key(scope))
             || self.catalog.unsupervised.iter().any(|(slot, at)| {
-                at == node && is_relevant(&slot.service) && self.catalog.is_maintained(&slot.service, node)
+                at == node && exempts_node(&slot.service) && self.catalog.is_maintained(&slot.service, node)
             })
     }
 
@@ -219,7 +219,7 @@ impl Primary {
     /// member, and other nodes are lost.
     fn miswired_nodes(&self) -> Vec<&NodeName> {
         let state = &self.catalog.fencing;
-        let Some(target) = state.tests.iter().find(|target| self.members.contains_key(&target.name)) else {
+        let Some(target) = state.test_targets.iter().find(|target| self.members.contains_key(&target.name)) else {
             return Vec::new();
         };
         let is_lost = |node: &&NodeName| !self.members.contains_key(*node) && !state.config.levels_of(node).is_empty();
@@ -243,17 +243,18 @@ impl Primary {
         let due =
             lost.into_iter().filter(|(node, absence)| *absence >= self.fence_delay(node) && !has_just_returned(node));
         let due = due.map(|(node, _)| node);
-        let tests = self.catalog.fencing.tests.iter().map(|target| &target.name);
+        let tests = self.catalog.fencing.test_targets.iter().map(|target| &target.name);
         let absent = due.chain(tests).filter(|node| !self.members.contains_key(*node) && self.may_fence(node));
-        let is_empty = |member: &MemberRecord| {
+        let is_evacuated = |member: &MemberRecord| {
             let pins = self.pins();
-            let stays =
+            let cannot_stop =
                 |unit: &UnitReport| unit.safety.is_stuck || pins.contains(&(&unit.slot.service, &member.host.name));
             !self.prevents_test(member)
                 && self.starts_before_test(member).next().is_none()
-                && member.units.values().all(|unit| !unit.state.is_live() || stays(unit))
+                && member.units.values().all(|unit| !unit.state.is_live() || cannot_stop(unit))
         };
-        let members = self.conditions.expendable.iter().filter(|node| self.members.get(*node).is_some_and(is_empty));
+        let members =
+            self.conditions.expendable.iter().filter(|node| self.members.get(*node).is_some_and(is_evacuated));
         absent.chain(members).cloned().collect()
     }
 
@@ -297,7 +298,7 @@ impl Primary {
             outbox.extend(self.reconcile(now));
         }
         let request = RecoveryMessage::StatusRequest { epoch: self.epoch, view: self.view.clone() };
-        let unconfirmed = self.fencer.suspects(now).chain(self.unconfirmed_members.iter().flatten());
+        let unconfirmed = self.fencer.members_to_poll(now).chain(self.unconfirmed_members.iter().flatten());
         outbox.extend(unconfirmed.map(|node| (node.clone(), request.clone())));
         outbox
     }
@@ -313,12 +314,12 @@ impl Primary {
         }
         let mut changes = core::mem::take(&mut self.fencer.changes);
         let state = &self.catalog.fencing;
-        let holders: BTreeSet<&Identity> = self.lost_since.keys().chain(&state.tests).collect();
+        let holders: BTreeSet<&Identity> = self.lost_since.keys().chain(&state.test_targets).collect();
         // A member that is off leaves the view. Until then the response of a device proves nothing.
         for holder in holders.into_iter().filter(|holder| !self.members.contains_key(&holder.name)) {
             let Some(proof) = self.fencer.proof(&holder.name) else { continue };
             if let Proof::Devices(level) = &proof
-                && state.tests.contains(holder)
+                && state.test_targets.contains(holder)
             {
                 changes
                     .extend(level.iter().map(|device| FenceChange::Trust(device.clone(), holder.name.clone(), true)));
@@ -328,15 +329,16 @@ impl Primary {
             let slots = duties.map(|(slot, duty)| (slot.clone(), duty.serial)).collect();
             changes.push(FenceChange::Release { holder: holder.clone(), slots, proof: Some(proof) });
         }
-        let is_over = |slot: &Slot, duty: &Duty| {
+        let has_expired = |slot: &Slot, duty: &Duty| {
             self.reporting_member(duty).is_none()
                 && self.expiry(slot, duty).is_some_and(|time| self.absence_time(now, duty) >= time)
         };
-        changes.extend(state.release_changes(None, |slot, duty| duty.kind == DutyKind::Timed && is_over(slot, duty)));
+        changes
+            .extend(state.release_changes(None, |slot, duty| duty.kind == DutyKind::Timed && has_expired(slot, duty)));
         changes.extend(state.release_changes(Some(&Proof::Watchdog), |slot, duty| {
-            duty.kind == DutyKind::Fencing && is_over(slot, duty)
+            duty.kind == DutyKind::Fencing && has_expired(slot, duty)
         }));
-        for target in state.tests.iter().filter(|target| self.has_test_failed(target)) {
+        for target in state.test_targets.iter().filter(|target| self.has_test_failed(target)) {
             changes.push(FenceChange::AbandonTest(target.clone()));
             // A test interrupted after its call may have switched any machine, or none, so distrust the device.
             let calls =

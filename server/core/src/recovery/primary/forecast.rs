@@ -17,8 +17,8 @@ use crate::{
         fencing::{Duty, DutyKind},
     },
     recovery::{
-        placement::{Goal, Obstacle, PlacementFacts, of_service, place},
-        status::{ForecastInput, Shift},
+        placement::{Obstacle, PlacementFacts, TargetPlacement, of_service, place},
+        status::{ForecastScenario, PlannedChange},
     },
     types::{
         Duration, NodeName, ServiceName, Slot,
@@ -76,87 +76,91 @@ pub fn fence_waits(catalog: &Catalog) -> BTreeMap<ServiceName, Duration> {
 
 impl Primary {
     /// Returns the instances that would move or restart, if the cluster keeps quorum.
-    pub(in crate::recovery) fn forecast(&self, question: &ForecastInput) -> Vec<Shift> {
-        let mut catalog = question.catalog.clone().unwrap_or_else(|| Catalog::clone(&self.catalog));
-        catalog.drained.extend(question.drained.iter().map(|node| (node.clone(), String::new())));
-        catalog.fencing.duties.retain(|_, duty| !question.gone.contains(&duty.holder.name));
-        let mut future = Self { rollouts: <_>::default(), ..self.clone() };
-        future.set_catalog(Arc::new(catalog));
-        future.members.retain(|node, _| !question.gone.contains(node));
-        future.goal.units.retain(|(_, node)| !question.gone.contains(node));
-        future.update_placement();
+    pub(in crate::recovery) fn forecast(&self, scenario: &ForecastScenario) -> Vec<PlannedChange> {
+        let mut catalog = scenario.catalog.clone().unwrap_or_else(|| Catalog::clone(&self.catalog));
+        catalog.drained.extend(scenario.drained.iter().map(|node| (node.clone(), String::new())));
+        catalog.fencing.duties.retain(|_, duty| !scenario.gone.contains(&duty.holder.name));
+        let mut simulated = Self { rollouts: <_>::default(), ..self.clone() };
+        simulated.set_catalog(Arc::new(catalog));
+        simulated.members.retain(|node, _| !scenario.gone.contains(node));
+        simulated.placement.units.retain(|(_, node)| !scenario.gone.contains(node));
+        simulated.update_placement();
         let current = place(&self.catalog, &self.levels, &PlacementFacts { immobile: BTreeMap::new(), ..self.facts() });
-        let mut shifts = goal_diff(
-            &self.before_moves(current, &(&question.gone | &question.drained)),
-            &future.final_goal(),
-            &future.catalog,
+        let mut changes = placement_diff(
+            &self.undo_pending_moves(current, &(&scenario.gone | &scenario.drained)),
+            &simulated.final_placement(),
+            &simulated.catalog,
         );
-        for shift in shifts.iter_mut().filter(|shift| shift.to.is_some()) {
-            if shift.to.as_ref().is_some_and(|node| future.catalog.is_finished(&shift.slot, node)) {
-                shift.reason = String::from("it has finished, and does not run again");
-            } else if let Some(node) = shift.from.as_ref().filter(|node| question.gone.contains(*node)) {
-                shift.reason = self.failover_condition(&shift.slot, node);
-            } else if let Some(reason) = shift.to.as_ref().and_then(|node| future.start_condition(&shift.slot, node)) {
-                shift.reason = reason;
+        for change in changes.iter_mut().filter(|change| change.to.is_some()) {
+            if change.to.as_ref().is_some_and(|node| simulated.catalog.is_finished(&change.slot, node)) {
+                change.reason = String::from("it has finished, and does not run again");
+            } else if let Some(node) = change.from.as_ref().filter(|node| scenario.gone.contains(*node)) {
+                change.reason = self.failover_wait_text(&change.slot, node);
+            } else if let Some(reason) =
+                change.to.as_ref().and_then(|node| simulated.start_wait_text(&change.slot, node))
+            {
+                change.reason = reason;
             }
         }
-        for shift in shifts.iter_mut().filter(|shift| shift.to.is_some()) {
-            let name = &shift.slot.service;
-            let current_obstacle = || self.group_obstacle(name).filter(|_| question.catalog.is_none());
-            if let Some(reason) = future.group_obstacle(name).or_else(current_obstacle) {
-                let is_unmoved =
-                    shift.from.clone().is_some_and(|node| future.goal.units.contains(&(shift.slot.clone(), node)));
-                shift.reason =
+        for change in changes.iter_mut().filter(|change| change.to.is_some()) {
+            let name = &change.slot.service;
+            let current_obstacle = || self.group_obstacle(name).filter(|_| scenario.catalog.is_none());
+            if let Some(reason) = simulated.group_obstacle(name).or_else(current_obstacle) {
+                let is_unmoved = change
+                    .from
+                    .clone()
+                    .is_some_and(|node| simulated.placement.units.contains(&(change.slot.clone(), node)));
+                change.reason =
                     format!("it starts nowhere while {reason}{}", if is_unmoved { ", so its group stays" } else { "" });
-                shift.to.take_if(|_| question.catalog.is_none());
-            } else if let Some(node) = shift.to.as_ref().filter(|node| self.lacks_programs(name, node)) {
-                let separator = if shift.reason.is_empty() { "" } else { "; " };
-                shift.reason += &format!("{separator}it may fail: its probe misses a program on {node}");
+                change.to.take_if(|_| scenario.catalog.is_none());
+            } else if let Some(node) = change.to.as_ref().filter(|node| self.lacks_programs(name, node)) {
+                let separator = if change.reason.is_empty() { "" } else { "; " };
+                change.reason += &format!("{separator}it may fail: its probe misses a program on {node}");
             }
         }
-        if question.catalog.is_none() {
-            self.drop_troubled_sites(&mut shifts);
+        if scenario.catalog.is_none() {
+            self.mark_failing_ticket_moves(&mut changes);
         }
-        for shift in shifts.iter_mut().filter(|shift| shift.to.is_none()) {
+        for change in changes.iter_mut().filter(|change| change.to.is_none()) {
             // A move may be under way, so name the node on which the instance really runs.
-            let is_live = |node: &&NodeName| self.is_live_on(&shift.slot, node);
-            if !self.is_rolling(&shift.slot.service) && shift.from.as_ref().is_some_and(|node| !is_live(&node)) {
-                shift.from = self.members.keys().find(is_live).or(shift.from.as_ref()).cloned();
+            let is_live = |node: &&NodeName| self.is_live_on(&change.slot, node);
+            if !self.is_rolling(&change.slot.service) && change.from.as_ref().is_some_and(|node| !is_live(&node)) {
+                change.from = self.members.keys().find(is_live).or(change.from.as_ref()).cloned();
             }
             if let Some(duty) =
-                self.catalog.fencing.duties.get(&shift.slot).filter(|duty| self.reporting_member(duty).is_none())
+                self.catalog.fencing.duties.get(&change.slot).filter(|duty| self.reporting_member(duty).is_none())
             {
-                shift.from = None;
-                shift.reason += &format!("; but it may still run on {}, which is lost", duty.holder.name);
+                change.from = None;
+                change.reason += &format!("; but it may still run on {}, which is lost", duty.holder.name);
             }
         }
-        let rollouts = if question.catalog.is_some() { future.find_rollouts() } else { self.rollouts.clone() };
+        let rollouts = if scenario.catalog.is_some() { simulated.find_rollouts() } else { self.rollouts.clone() };
         // A version that fails soon after each start is in `halted` only while it is down, so check `failures` too.
         let is_halted = |name: &ServiceName| rollouts.halted.contains_key(name) || rollouts.failures.contains_key(name);
-        for shift in shifts.iter_mut().filter(|entry| is_halted(&entry.slot.service)) {
-            let stays = |node: &NodeName| {
-                !question.gone.contains(node) && rollouts.queued.contains(&(shift.slot.clone(), node.clone()))
+        for change in changes.iter_mut().filter(|entry| is_halted(&entry.slot.service)) {
+            let is_queued_on = |node: &NodeName| {
+                !scenario.gone.contains(node) && rollouts.queued.contains(&(change.slot.clone(), node.clone()))
             };
-            let Some(node) = shift.from.clone().filter(stays) else { continue };
-            if question.catalog.is_none() {
-                shift.reason = format!("not while its change is halted: it runs on unchanged on {node}");
-            } else if shift.to.is_none() {
-                shift.from = None;
-                shift.reason += &format!("; so the change halts, and it runs on unchanged on {node}");
+            let Some(node) = change.from.clone().filter(is_queued_on) else { continue };
+            if scenario.catalog.is_none() {
+                change.reason = format!("not while its change is halted: it runs on unchanged on {node}");
+            } else if change.to.is_none() {
+                change.from = None;
+                change.reason += &format!("; so the change halts, and it runs on unchanged on {node}");
             }
         }
-        shifts.extend(future.forecast_restarts(!question.gone.is_empty()));
-        shifts
+        changes.extend(simulated.forecast_restarts(!scenario.gone.is_empty()));
+        changes
     }
 
     /// Returns the placement after the unplaced instances have stopped. Their groups may move only then.
-    fn final_goal(&self) -> Goal {
+    fn final_placement(&self) -> TargetPlacement {
         let mut facts = PlacementFacts { immobile: BTreeMap::new(), ..self.facts() };
         loop {
-            let (goal, count_before) = (place(&self.catalog, &self.levels, &facts), facts.running.len());
-            facts.running.retain(|(slot, _)| !goal.unplaced.contains_key(slot) || self.is_rolling(&slot.service));
+            let (placement, count_before) = (place(&self.catalog, &self.levels, &facts), facts.running.len());
+            facts.running.retain(|(slot, _)| !placement.unplaced.contains_key(slot) || self.is_rolling(&slot.service));
             if facts.running.len() == count_before {
-                return goal;
+                return placement;
             }
         }
     }
@@ -167,10 +171,11 @@ impl Primary {
     }
 
     /// Returns the sentence that says which instance a start would wait for; none if an orderly stop ends the wait.
-    fn start_condition(&self, slot: &Slot, node: &NodeName) -> Option<String> {
+    fn start_wait_text(&self, slot: &Slot, node: &NodeName) -> Option<String> {
         let service = self.service_of(slot)?;
         let is_in_group = |other: &Slot| {
-            other == slot || self.service_of(other).is_some_and(|member| self.catalog.share_a_node(service, member))
+            other == slot
+                || self.service_of(other).is_some_and(|other_service| self.catalog.share_a_node(service, other_service))
         };
         let stuck = self.reported_units().find(|(unit, _)| unit.safety.is_stuck && is_in_group(&unit.slot));
         let failed_stop =
@@ -181,57 +186,58 @@ impl Primary {
                 if !self.catalog.services.contains_key(&slot.service) {
                     return Some(format!("only after the removed service {slot} is known to have ended"));
                 }
-                let stays = self.unit(slot, at).is_none_or(|unit| unit.safety.is_stuck || unit.in_maintenance);
-                stays.then(|| format!("only after {slot} has ended on {at}, since it may use the same storage"))
+                let outlasts_stop = self.unit(slot, at).is_none_or(|unit| unit.safety.is_stuck || unit.in_maintenance);
+                outlasts_stop.then(|| format!("only after {slot} has ended on {at}, since it may use the same storage"))
             })
         })
     }
 
     /// Undoes the planned moves from or to these nodes that have not happened yet, so that the forecast lists them.
-    fn before_moves(&self, mut goal: Goal, nodes: &BTreeSet<NodeName>) -> Goal {
+    fn undo_pending_moves(&self, mut placement: TargetPlacement, nodes: &BTreeSet<NodeName>) -> TargetPlacement {
         for (unit, node) in self.reported_units().filter(|(unit, _)| unit.state.is_live()) {
-            let is_awaited = |(slot, at): &(Slot, NodeName)| {
+            let is_pending_move = |(slot, at): &(Slot, NodeName)| {
                 *slot == unit.slot && (nodes.contains(node) || nodes.contains(at)) && !self.is_live_on(slot, at)
             };
-            let target = of_service(&goal.units, &unit.slot.service).find(|target| is_awaited(target)).cloned();
+            let target =
+                of_service(&placement.units, &unit.slot.service).find(|target| is_pending_move(target)).cloned();
             if let Some(target) = target {
-                goal.units.remove(&target);
-                goal.units.insert((unit.slot.clone(), node.clone()));
+                placement.units.remove(&target);
+                placement.units.insert((unit.slot.clone(), node.clone()));
             }
         }
-        goal
+        placement
     }
 
     /// Returns the sentence that says what the failover from a lost node waits for; empty if only for a timeout.
-    fn failover_condition(&self, slot: &Slot, node: &NodeName) -> String {
+    fn failover_wait_text(&self, slot: &Slot, node: &NodeName) -> String {
         let mut group = self.service_of(slot).into_iter().flat_map(|definition| self.catalog.group_chain(definition));
         let level = self.service_of(slot).map_or(0, |service| service.level);
-        let is_below = |(other, duty): (&Slot, &Duty)| {
+        let is_manual_on_lower_level = |(other, duty): (&Slot, &Duty)| {
             duty.kind == DutyKind::Manual && duty.holder.name == *node && self.level_of(&other.service) < level
         };
         let is_manual = group.any(|definition| definition.failover == Failover::Manual)
-            || self.catalog.fencing.duties.iter().any(is_below);
-        let is_awaited = |(other, duty): &(&Slot, &Duty)| {
-            let pair = self.service_of(slot).zip(self.service_of(other));
-            let is_in_group = pair.is_some_and(|(own, other)| {
+            || self.catalog.fencing.duties.iter().any(is_manual_on_lower_level);
+        let blocks_failover = |(other, duty): &(&Slot, &Duty)| {
+            let services = self.service_of(slot).zip(self.service_of(other));
+            let is_in_fenced_group = services.is_some_and(|(own, other)| {
                 self.catalog.share_a_node(own, other) && self.catalog.requires_fencing(own)
             });
-            duty.kind != DutyKind::Timed && (*other == slot || duty.holder.name == *node && is_in_group)
+            duty.kind != DutyKind::Timed && (*other == slot || duty.holder.name == *node && is_in_fenced_group)
         };
         let duties = &self.catalog.fencing.duties;
         let ends_by_fencing = |slot: &Slot, duty: &Duty| {
             duty.kind == DutyKind::Fencing && (self.would_fence(node) || self.expiry(slot, duty).is_some())
         };
-        let awaited = duties.iter().filter(is_awaited);
+        let blocking = duties.iter().filter(blocks_failover);
         // A duty that only an operator can end decides first, and then the instance's own duty.
-        match awaited.max_by_key(|(other, duty)| (duty.kind != DutyKind::Fencing, *other == slot)) {
+        match blocking.max_by_key(|(other, duty)| (duty.kind != DutyKind::Fencing, *other == slot)) {
             Some((slot, duty)) if ends_by_fencing(slot, duty) => format!("after {node} is fenced"),
             None if !is_manual => {
-                let waits = |dependency: &&ServiceName| {
+                let needs_proof = |dependency: &&ServiceName| {
                     let duty = duties.get(&Slot { service: (*dependency).clone(), index: 0 });
                     duty.is_some_and(|duty| duty.kind != DutyKind::Timed && duty.holder.name == *node)
                 };
-                let dependency = self.service_of(slot).and_then(|service| service.dependencies().find(waits));
+                let dependency = self.service_of(slot).and_then(|service| service.dependencies().find(needs_proof));
                 dependency.map(|dependency| format!("only after {dependency} has its proof")).unwrap_or_default()
             }
             _ => String::from("only after an operator has confirmed that it has ended"),
@@ -239,7 +245,7 @@ impl Primary {
     }
 
     /// Returns the instances that restart in place with an unchanged definition, or whose restart must wait or fails.
-    fn forecast_restarts(mut self, has_transition: bool) -> Vec<Shift> {
+    fn forecast_restarts(mut self, has_transition: bool) -> Vec<PlannedChange> {
         let services = self
             .catalog
             .services
@@ -257,7 +263,7 @@ impl Primary {
             } else if by_transition.contains(&slot.service) {
                 String::from("it restarts at each change of members")
             } else if !self.is_current(self.unit(slot, node)?) {
-                format!("it stops, and starts {}", self.start_condition(slot, node)?)
+                format!("it stops, and starts {}", self.start_wait_text(slot, node)?)
             } else {
                 let mut required = self.catalog.requirements(self.service_of(slot)?);
                 format!(
@@ -266,29 +272,33 @@ impl Primary {
                 )
             };
             let to = obstacle.is_none().then(|| node.clone());
-            Some(Shift { slot: slot.clone(), from: Some(node.clone()), to, reason })
+            Some(PlannedChange { slot: slot.clone(), from: Some(node.clone()), to, reason })
         };
-        let units = ending.intersection(&self.goal.units);
+        let units = ending.intersection(&self.placement.units);
         units.filter(|(slot, node)| !self.catalog.is_finished(slot, node)).filter_map(restart).collect()
     }
 
     /// Returns the instances that would stop if the loss of these nodes ended quorum.
-    pub(in crate::recovery) fn without_quorum(&self, lost_nodes: &BTreeSet<NodeName>, reason: &str) -> Vec<Shift> {
-        let stops = |unit @ (slot, node): &&(Slot, NodeName)| {
+    pub(in crate::recovery) fn without_quorum(
+        &self,
+        lost_nodes: &BTreeSet<NodeName>,
+        reason: &str,
+    ) -> Vec<PlannedChange> {
+        let would_stop = |unit @ (slot, node): &&(Slot, NodeName)| {
             let carries_on =
                 self.service_of(slot).is_some_and(|service| service.without_quorum == WithoutQuorum::CarryOn);
             let survives = !lost_nodes.contains(node)
                 && (carries_on || self.catalog.unsupervised.contains(*unit) && !self.is_ticket_record(unit));
             !survives && !self.catalog.is_finished(slot, node)
         };
-        let units = self.goal.units.iter().filter(stops).cloned();
-        units.map(|(slot, node)| Shift { slot, from: Some(node), to: None, reason: reason.into() }).collect()
+        let units = self.placement.units.iter().filter(would_stop).cloned();
+        units.map(|(slot, node)| PlannedChange { slot, from: Some(node), to: None, reason: reason.into() }).collect()
     }
 }
 
 /// Returns the moves, starts and stops that lead from one placement to another.
-fn goal_diff(current: &Goal, future: &Goal, catalog: &Catalog) -> Vec<Shift> {
-    let mut shifts = Vec::new();
+fn placement_diff(current: &TargetPlacement, future: &TargetPlacement, catalog: &Catalog) -> Vec<PlannedChange> {
+    let mut changes = Vec::new();
     let mut added: BTreeSet<&(Slot, NodeName)> = future.units.difference(&current.units).collect();
     for (slot, from) in current.units.difference(&future.units) {
         let to = added.iter().find(|(other, _)| other == slot).copied();
@@ -298,14 +308,14 @@ fn goal_diff(current: &Goal, future: &Goal, catalog: &Catalog) -> Vec<Shift> {
         let reason = match (to, future.unplaced.get(slot)) {
             (Some(_), _) => String::new(),
             (None, Some(obstacles)) => obstacles_text(obstacles),
-            (None, None) => String::from(match catalog.intents.get(&slot.service) {
+            (None, None) => String::from(match catalog.stop_intents.get(&slot.service) {
                 _ if !catalog.services.contains_key(&slot.service) => "the service was removed",
                 Some(Intent::Stopped) => "the service is stopped",
                 Some(Intent::Disabled(_)) => "the service is disabled",
                 None => "fewer instances are needed",
             }),
         };
-        shifts.push(Shift {
+        changes.push(PlannedChange {
             slot: slot.clone(),
             from: Some(from.clone()),
             to: to.map(|(_, node)| node.clone()),
@@ -313,16 +323,16 @@ fn goal_diff(current: &Goal, future: &Goal, catalog: &Catalog) -> Vec<Shift> {
         });
     }
     for (slot, to) in added {
-        shifts.push(Shift { slot: slot.clone(), from: None, to: Some(to.clone()), reason: String::new() });
+        changes.push(PlannedChange { slot: slot.clone(), from: None, to: Some(to.clone()), reason: String::new() });
     }
     for (slot, obstacles) in future.unplaced.iter().filter(|(slot, _)| !current.unplaced.contains_key(*slot)) {
-        if !shifts.iter().any(|shift| shift.slot == *slot) {
+        if !changes.iter().any(|change| change.slot == *slot) {
             let reason = obstacles_text(obstacles);
-            shifts.push(Shift { slot: slot.clone(), from: None, to: None, reason });
+            changes.push(PlannedChange { slot: slot.clone(), from: None, to: None, reason });
         }
     }
-    shifts.sort_by(|a, b| a.slot.cmp(&b.slot));
-    shifts
+    changes.sort_by(|a, b| a.slot.cmp(&b.slot));
+    changes
 }
 
 pub(super) fn obstacles_text(obstacles: &[(NodeName, Obstacle)]) -> String {

@@ -59,7 +59,7 @@ impl Primary {
                         && !ending.contains(&(other.slot.clone(), node.clone()))
                 })
             };
-            let is_wanted = match self.goal.units.contains(&unit_at) {
+            let is_wanted = match self.placement.units.contains(&unit_at) {
                 true => self.is_current(unit) || self.rollouts.queued.contains(&unit_at),
                 false => {
                     self.rollouts.queued.contains(&unit_at)
@@ -71,17 +71,18 @@ impl Primary {
             let awaits_adoption = is_stray && (self.probes.is_under_way(node) || self.may_adopt(&unit.slot.service));
             let is_satisfied = |dependency: &ServiceName| {
                 self.is_available(dependency, node, &ending)
-                    || of_service(&self.catalog.unsupervised, dependency).any(|kept| !ending.contains(kept))
+                    || of_service(&self.catalog.unsupervised, dependency)
+                        .any(|unsupervised| !ending.contains(unsupervised))
                     || is_stray && runs_here(dependency)
                     || service.is_some_and(|service| self.is_available_remotely(dependency, service, node, &ending))
             };
-            let stays = self.catalog.is_maintained(&unit.slot.service, node)
+            let keeps_running = self.catalog.is_maintained(&unit.slot.service, node)
                 || awaits_adoption
                 || is_wanted
                     && !self.restarts.contains(&unit_at)
                     && !self.catalog.is_finished(&unit.slot, node)
                     && required.all(is_satisfied);
-            if !stays {
+            if !keeps_running {
                 ending.insert(unit_at);
             }
         }
@@ -97,8 +98,8 @@ impl Primary {
         node: &NodeName,
         ending: &Units,
     ) -> bool {
-        let mut goal = of_service(&self.goal.units, dependency);
-        let arrives = |(slot, at): &(Slot, NodeName)| {
+        let mut planned = of_service(&self.placement.units, dependency);
+        let is_first_start_here = |(slot, at): &(Slot, NodeName)| {
             let is_new = |unit: &UnitReport| {
                 unit.tries == 0 && matches!(unit.state, UnitState::Waiting | UnitState::Claiming | UnitState::Starting)
             };
@@ -106,9 +107,9 @@ impl Primary {
         };
         let required = self.catalog.services.get(dependency);
         required.is_some_and(|service| service.is_exclusive() && service.in_transition != InTransition::Restart)
-            && goal.clone().any(arrives)
-            && self.catalog.group_chain(dependent).all(|member| member.name != *dependency)
-            && goal.any(|(_, at)| self.is_available(dependency, at, ending))
+            && planned.clone().any(is_first_start_here)
+            && self.catalog.group_chain(dependent).all(|earlier| earlier.name != *dependency)
+            && planned.any(|(_, at)| self.is_available(dependency, at, ending))
     }
 
     /// Returns the order in which these instances stop.
@@ -124,7 +125,7 @@ impl Primary {
         for (unit, node) in
             stops.filter_map(|(slot, node)| Some((self.unit(slot, node)?, node))).filter(|(unit, _)| !unit.late)
         {
-            for dependency in self.recorded_members(&unit.slot, node) {
+            for dependency in self.recorded_group(&unit.slot, node) {
                 dependent_levels
                     .entry(dependency)
                     .and_modify(|level| *level = unit.level.max(*level))
@@ -164,22 +165,23 @@ impl Primary {
     }
 
     /// Returns the services before an instance in its group, as recorded at its start, whatever the catalog says now.
-    fn recorded_members<'a>(
+    fn recorded_group<'a>(
         &'a self,
         slot: &'a Slot,
         node: &NodeName,
     ) -> impl Iterator<Item = &'a ServiceName> + use<'a> {
         let duty = self.catalog.fencing.duties.get(slot).filter(|duty| duty.holder.name == *node);
-        let members = duty.into_iter().flat_map(|duty| &duty.usage.members);
-        members.map(|(name, _)| name).filter(|name| **name != slot.service)
+        let group = duty.into_iter().flat_map(|duty| &duty.usage.members);
+        group.map(|(name, _)| name).filter(|name| **name != slot.service)
     }
 
     /// Returns the earlier members of groups with a failed stop. A node that is about to leave stops everything that it
     /// can.
     pub(super) fn pins(&self) -> BTreeSet<(&ServiceName, &NodeName)> {
         let mut pins = BTreeSet::new();
-        let stays = |member: &MemberRecord| !member.host.leaving && !self.shuts_down && !self.conditions.quorum_ends;
-        for (node, member) in self.members.iter().filter(|(_, member)| stays(member)) {
+        let is_staying =
+            |member: &MemberRecord| !member.host.leaving && !self.shuts_down && !self.conditions.quorum_ends;
+        for (node, member) in self.members.iter().filter(|(_, member)| is_staying(member)) {
             let stuck = member.units.values().filter(|unit| unit.state == UnitState::Stopping && unit.late);
             // Only the node knows the group of a removed service, and only the part that runs. Levels cover the rest.
             let is_removed = |unit: &&UnitReport| !self.catalog.services.contains_key(&unit.slot.service);
@@ -194,14 +196,14 @@ impl Primary {
             pins.extend(below.map(|unit| (&unit.slot.service, node)));
             for unit in stuck {
                 let service = self.catalog.definition(&unit.slot.service, unit.version);
-                let members = service
+                let group = service
                     .into_iter()
                     .flat_map(|service| self.catalog.group_chain(service))
                     .map(|definition| &definition.name);
                 // Another site waits only as long as the ticket specifies, so a service without it must stop.
                 let must_stay = |name: &&ServiceName| **name != unit.slot.service && !self.lacks_ticket(name);
                 pins.extend(
-                    members.chain(self.recorded_members(&unit.slot, node)).filter(must_stay).map(|name| (name, node)),
+                    group.chain(self.recorded_group(&unit.slot, node)).filter(must_stay).map(|name| (name, node)),
                 );
             }
         }
@@ -219,8 +221,8 @@ impl Primary {
 
     /// Whether an instance may start on a node: its service is admitted, and everything that it requires is ready.
     pub(super) fn may_start(&self, service: &Service, slot: &Slot, node: &NodeName, ending: &Units) -> bool {
-        let (name, now) = self.admission_key(service);
-        self.admitted.get(&name) == Some(&now)
+        let (name, current) = self.admission_key(service);
+        self.admitted.get(&name) == Some(&current)
             && self.start_obstacle(slot, node).is_none()
             && !self.rollouts.delays(service, slot, node)
             && service.requires.iter().all(|dependency| self.is_available(dependency, node, ending))
@@ -241,7 +243,8 @@ impl Primary {
                 let UnitReport { slot, level, version, generation, .. } = unit.clone();
                 let service = self.service_of(&slot).filter(|_| self.is_current(unit));
                 let start = service.is_some_and(|service| self.may_start(service, &slot, node, &plan.units));
-                let start = start && (!unit.safety.is_stray || self.goal.units.contains(&(slot.clone(), node.clone())));
+                let start =
+                    start && (!unit.safety.is_stray || self.placement.units.contains(&(slot.clone(), node.clone())));
                 let revision = service.map_or(version, |service| service.revision);
                 let is_maintained = self.catalog.is_maintained(&slot.service, node);
                 // An instance that keeps running with new dependencies stops in their order.
@@ -262,7 +265,7 @@ impl Primary {
                 });
             }
         }
-        for (slot, _) in self.goal.units.iter().filter(|(_, at)| at == node) {
+        for (slot, _) in self.placement.units.iter().filter(|(_, at)| at == node) {
             // A stopping instance starts again after it has ended, but only with the same definition.
             let will_restart = |unit: &UnitReport| unit.state == UnitState::Stopping && self.is_current(unit);
             let live = member.units.get(slot).is_some_and(|unit| unit.state.is_live() && !will_restart(unit));
@@ -270,12 +273,14 @@ impl Primary {
             let service = self.service_of(slot);
             let Some(service) = service.filter(|_| !live && !is_over) else { continue };
             // Instances with an old definition stop first.
-            let waits = plan.dependent_levels.contains_key(&slot.service);
+            let awaits_dependent_stop = plan.dependent_levels.contains_key(&slot.service);
             // A failed instance gets an order even if it may not start, so that its member keeps the failure count.
             let has_failures = member.units.get(slot).is_some_and(|unit| unit.tries > 0 && self.is_current(unit));
             let is_maintained = self.catalog.is_maintained(&slot.service, node);
-            let start =
-                !waits && !is_maintained && self.may_start(service, slot, node, &plan.units) && !is_restarted(slot);
+            let start = !awaits_dependent_stop
+                && !is_maintained
+                && self.may_start(service, slot, node, &plan.units)
+                && !is_restarted(slot);
             if start || has_failures {
                 let (level, (_, (version, generation))) = (self.level_of(&slot.service), self.admission_key(service));
                 units.push(UnitOrder {
@@ -327,10 +332,18 @@ impl Primary {
                 false => stop_time,
             },
             shuts_down: self.shuts_down,
-            in_maintenance: self.catalog.maintained.contains_key(&Scope::Node(node.clone())),
+            in_maintenance: self.catalog.in_maintenance.contains_key(&Scope::Node(node.clone())),
             maintenance_revision: if has_records { self.catalog.revision } else { 0 },
         });
-        Orders { epoch: self.epoch, stage: self.stage, units, forget, participants, lost, node }
+        Orders {
+            epoch: self.epoch,
+            stage: self.stage,
+            units,
+            reset_failures: forget,
+            participants,
+            lost_tickets: lost,
+            node,
+        }
     }
 
     /// Returns the current phase of a participant. `last_phase` is its last order. That order may not have arrived yet, so an

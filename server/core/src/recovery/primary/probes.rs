@@ -32,18 +32,18 @@ pub(super) struct Probes {
     /// For the first service of a group with fencing, a service of that group whose probe is under way.
     groups: BTreeMap<ServiceName, ServiceName>,
     /// The members whose probes are not all done.
-    busy: BTreeSet<NodeName>,
+    probing_nodes: BTreeSet<NodeName>,
     /// The stray copies of single instances.
     strays: Units,
     /// The resources that a probe has found on a member, or must check for after maintenance.
     suspects: BTreeSet<(ServiceName, NodeName)>,
     /// The recorded suspects whose probe is done.
-    clean: BTreeSet<(ServiceName, NodeName)>,
+    cleared_suspects: BTreeSet<(ServiceName, NodeName)>,
 }
 
 impl Probes {
     pub fn is_under_way(&self, node: &NodeName) -> bool {
-        self.busy.contains(node)
+        self.probing_nodes.contains(node)
     }
 }
 
@@ -54,7 +54,7 @@ impl Primary {
             let ends_on = |node: &NodeName| self.catalog.is_maintained(name, node) && !next.is_maintained(name, node);
             next.needs_all_probes(name) && self.members.keys().any(ends_on)
         };
-        if self.catalog.maintained != next.maintained {
+        if self.catalog.in_maintenance != next.in_maintenance {
             self.rechecks.extend(next.services.keys().filter(ends).cloned());
         }
     }
@@ -80,27 +80,32 @@ impl Primary {
 
     /// Records the suspects of the probes, so that they outlast the loss of the node (F1).
     pub(super) fn update_suspects(&mut self) {
-        let (Probes { suspects, clean, .. }, catalog) = (&self.probes, &self.catalog);
+        let (Probes { suspects, cleared_suspects: clean, .. }, catalog) = (&self.probes, &self.catalog);
         let new = suspects.difference(&catalog.fencing.suspects).filter(|(name, _)| catalog.needs_all_probes(name));
-        let is_over = |pair: &&(ServiceName, NodeName)| {
-            !catalog.needs_all_probes(&pair.0) || clean.contains(*pair) && !suspects.contains(*pair)
+        let is_cleared = |suspect: &&(ServiceName, NodeName)| {
+            !catalog.needs_all_probes(&suspect.0) || clean.contains(*suspect) && !suspects.contains(*suspect)
         };
-        self.duty_changes.extend(new.map(|pair| FenceChange::Suspect(pair.clone(), true)));
+        self.duty_changes.extend(new.map(|suspect| FenceChange::Suspect(suspect.clone(), true)));
         self.duty_changes.extend(
-            catalog.fencing.suspects.iter().filter(is_over).map(|pair| FenceChange::Suspect(pair.clone(), false)),
+            catalog
+                .fencing
+                .suspects
+                .iter()
+                .filter(is_cleared)
+                .map(|suspect| FenceChange::Suspect(suspect.clone(), false)),
         );
     }
 
     /// Returns whether all instances of a service are in maintenance. An operator may move them to any node.
     fn is_fully_in_maintenance(&self, service: &Service) -> bool {
-        let kept = of_service(&self.catalog.unsupervised, &service.name)
+        let in_maintenance = of_service(&self.catalog.unsupervised, &service.name)
             .filter(|(_, node)| self.catalog.is_maintained(&service.name, node));
-        matches!(service.placement.count, Count::Exactly(count) if kept.count() >= count as usize)
+        matches!(service.placement.count, Count::Exactly(count) if in_maintenance.count() >= count as usize)
     }
 
     /// Returns whether storage is unplaced. Operators then mount it by hand, so it is probed again when it is placed.
     fn is_unplaced_storage(&self, name: &ServiceName) -> bool {
-        of_service(&self.goal.units, name).next().is_none()
+        of_service(&self.placement.units, name).next().is_none()
             && self.catalog.needs_all_probes(name)
             && !self.is_live(name)
     }
@@ -111,7 +116,7 @@ impl Primary {
         let suspects =
             suspects.filter(|(name, node)| self.members.contains_key(node) && !self.catalog.is_maintained(name, node));
         let in_doubt: BTreeSet<_> = suspects.map(|(name, _)| name).chain(&self.rechecks).collect();
-        let may_run = |service: &Service| {
+        let needs_probe = |service: &Service| {
             (self.catalog.group_chain(service).all(|definition| self.catalog.is_wanted(&definition.name))
                 && !self.is_unplaced_storage(&service.name)
                 || in_doubt.contains(&service.name)
@@ -119,12 +124,16 @@ impl Primary {
                 && !self.is_fully_in_maintenance(service)
                 && service.ticket.as_ref().is_none_or(|ticket| self.has_ticket(ticket))
         };
-        self.order.iter().map(AsRef::as_ref).filter(|service| service.safeguards.probe && may_run(service)).collect()
+        self.order
+            .iter()
+            .map(AsRef::as_ref)
+            .filter(|service| service.safeguards.probe && needs_probe(service))
+            .collect()
     }
 
     /// Returns whether a node in maintenance skips a probe. It probes only the services that are about to start on
     /// another node.
-    fn is_exempt(&self, name: &ServiceName, node: &NodeName) -> bool {
+    fn skips_probe(&self, name: &ServiceName, node: &NodeName) -> bool {
         self.catalog.is_maintained(name, node)
             && (self.members.keys().all(|other| self.catalog.is_maintained(name, other))
                 || self.is_live(name)
@@ -133,12 +142,14 @@ impl Primary {
 
     /// Returns the members on which an operator may start storage now. They stay suspects, however the maintenance ends.
     fn maintenance_suspects(&self) -> BTreeSet<(ServiceName, NodeName)> {
-        if self.catalog.maintained.is_empty() {
+        if self.catalog.in_maintenance.is_empty() {
             return BTreeSet::new();
         }
         let members = Vec::from_iter(self.members.keys().cloned());
         let mut suspects = BTreeSet::from_iter(self.catalog.suspects_in_maintenance(&members));
-        for node in members.iter().filter(|node| self.catalog.maintained.contains_key(&Scope::Node((*node).clone()))) {
+        for node in
+            members.iter().filter(|node| self.catalog.in_maintenance.contains_key(&Scope::Node((*node).clone())))
+        {
             let down = self.catalog.services.keys().filter(|name| self.is_unplaced_storage(name));
             suspects.extend(down.map(|name| (name.clone(), node.clone())));
         }
@@ -159,7 +170,9 @@ impl Primary {
             let Some(safety) = member.safety.as_ref().filter(|_| !services.is_empty()) else { continue };
             // Agents on one machine would find each other's resources, so they do not probe. Machine 0 is unknown.
             if safety.machine != 0 && machines[&safety.machine] > 1 {
-                probes.clean.extend(self.catalog.fencing.suspects.iter().filter(|(_, at)| at == node).cloned());
+                probes
+                    .cleared_suspects
+                    .extend(self.catalog.fencing.suspects.iter().filter(|(_, at)| at == node).cloned());
             } else {
                 self.add_probes(&mut probes, member, &safety.probes, services);
             }
@@ -181,26 +194,27 @@ impl Primary {
             live.filter_map(|unit| Some((self.service_of(&unit.slot)?.resource.probe_target?, &unit.slot.service)));
         let owners: BTreeMap<_, _> = owners.collect();
         let outdated: Vec<_> = member.units.values().filter(|unit| self.has_lost_resource(unit)).collect();
-        for service in services.iter().filter(|service| !self.is_exempt(&service.name, node)) {
-            let (name, pair) = (&service.name, (service.name.clone(), node.clone()));
+        for service in services.iter().filter(|service| !self.skips_probe(&service.name, node)) {
+            let (name, suspect) = (&service.name, (service.name.clone(), node.clone()));
             // Skip a probe that would mistake the resource of another service for its own, and stop it.
             if service.resource.probe_target.and_then(|target| owners.get(&target)).is_some_and(|owner| *owner != name)
             {
-                probes.clean.insert(pair);
+                probes.cleared_suspects.insert(suspect);
                 continue;
             }
             if results.get(name) == Some(&service.version) {
-                probes.clean.extend(self.catalog.fencing.suspects.get(&pair).cloned());
+                probes.cleared_suspects.extend(self.catalog.fencing.suspects.get(&suspect).cloned());
             } else {
-                probes.suspects.extend(self.rechecks.contains(name).then_some(pair));
+                probes.suspects.extend(self.rechecks.contains(name).then_some(suspect));
                 probes.missing.insert(name.clone(), node.clone());
-                let first =
-                    self.first_fenced_member(name).filter(|_| self.failed_probes(node).all(|(other, _)| other != name));
+                let first = self
+                    .first_in_fenced_group(name)
+                    .filter(|_| self.failed_probes(node).all(|(other, _)| other != name));
                 probes.groups.extend(first.map(|first| (first.clone(), name.clone())));
                 if self.awaits_old_instance(service, node, &outdated) {
                     continue;
                 }
-                probes.busy.insert(node.clone());
+                probes.probing_nodes.insert(node.clone());
             }
             probes.orders.entry(node.clone()).or_default().push(name.clone());
         }
@@ -221,15 +235,17 @@ impl Primary {
     /// service.
     fn awaits_old_instance(&self, service: &Service, node: &NodeName, outdated: &[&UnitReport]) -> bool {
         // The failover of storage must not wait for the failed stop of another group.
-        let stays =
+        let is_pinned =
             |unit: &UnitReport| unit.safety.precedes_failed_stop && self.catalog.needs_all_probes(&service.name);
         let slot = Slot { service: service.name.clone(), index: 0 };
-        outdated.iter().any(|unit| unit.slot.service != service.name && unit.version < service.version && !stays(unit))
+        outdated
+            .iter()
+            .any(|unit| unit.slot.service != service.name && unit.version < service.version && !is_pinned(unit))
             || self.conflicts(service, &slot, node).any(|old| old.duty.holder.name == *node)
     }
 
     /// Returns the first service of the group, which represents it; none unless `name` requires fencing.
-    fn first_fenced_member(&self, name: &ServiceName) -> Option<&ServiceName> {
+    fn first_in_fenced_group(&self, name: &ServiceName) -> Option<&ServiceName> {
         let service = self.catalog.services.get(name).filter(|service| self.catalog.requires_fencing(service))?;
         Some(&self.catalog.first_member(service)?.name)
     }
@@ -260,9 +276,9 @@ impl Primary {
         for slot in slots {
             let copies = self.members.iter().filter_map(|(node, member)| Some((member.units.get(slot)?, node)));
             let copies = copies.filter(|(unit, _)| unit.state.is_live() && unit.state != UnitState::Stopping);
-            let is_goal = |node: &NodeName| self.goal.units.contains(&(slot.clone(), node.clone()));
-            if let Some((_, node)) = copies.min_by_key(|(unit, node)| (unit.safety.is_stray, !is_goal(node))) {
-                let first = self.first_fenced_member(&slot.service).filter(|first| !self.is_live(first));
+            let is_planned = |node: &NodeName| self.placement.units.contains(&(slot.clone(), node.clone()));
+            if let Some((_, node)) = copies.min_by_key(|(unit, node)| (unit.safety.is_stray, !is_planned(node))) {
+                let first = self.first_in_fenced_group(&slot.service).filter(|first| !self.is_live(first));
                 for slot in
                     first.map(|first| Slot { service: first.clone(), index: 0 }).into_iter().chain([slot.clone()])
                 {
@@ -275,7 +291,7 @@ impl Primary {
 
     /// Returns the reason why the resource of an instance may be in use elsewhere.
     pub(in crate::recovery) fn start_obstacle(&self, slot: &Slot, node: &NodeName) -> Option<String> {
-        let conflicts = |(other, at): &&(Slot, NodeName)| (other == slot) != (at == node);
+        let is_conflicting_stray = |(other, at): &&(Slot, NodeName)| (other == slot) != (at == node);
         let is_absent = |node: &&NodeName| !self.members.contains_key(*node);
         let service = self.service_of(slot)?;
         if let Some(other) = self.conflicts(service, slot, node).next() {
@@ -291,10 +307,11 @@ impl Primary {
             Some("not all voters have probed it yet".into())
         } else if let Some(node) = self.catalog.fencing.suspect_nodes(&slot.service).find(is_absent) {
             Some(format!("it may run on {node}, which is absent (see `quorate fence list`)"))
-        } else if let Some((_, node)) = of_service(&self.probes.strays, &slot.service).find(conflicts) {
+        } else if let Some((_, node)) = of_service(&self.probes.strays, &slot.service).find(is_conflicting_stray) {
             Some(format!("it must stop on {node} first"))
         } else if !self.probes.groups.is_empty()
-            && let Some(other) = self.first_fenced_member(&slot.service).and_then(|first| self.probes.groups.get(first))
+            && let Some(other) =
+                self.first_in_fenced_group(&slot.service).and_then(|first| self.probes.groups.get(first))
         {
             Some(format!("not all members have probed {other} of its group yet"))
         } else {

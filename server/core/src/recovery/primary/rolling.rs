@@ -31,7 +31,7 @@ pub struct Rollouts {
 
 /// Instances that must not take their turn, because a queued dependent requires them, by service and node. The value is
 /// the instance at which the dependent's change has halted; none while that change goes on.
-type Holds<'a> = BTreeMap<(&'a ServiceName, NodeName), Option<Slot>>;
+type BlockedRequirements<'a> = BTreeMap<(&'a ServiceName, NodeName), Option<Slot>>;
 
 impl Rollouts {
     /// Returns whether a planned instance waits for a queued instance.
@@ -58,7 +58,7 @@ impl Primary {
         }
         // Services whose dependents are still starting after the last step.
         let (mut rollouts, mut awaited) = (Rollouts::default(), BTreeSet::new());
-        let mut holds = Holds::new();
+        let mut blocked = BlockedRequirements::new();
         let rolling = self.order.iter().filter(|definition| definition.has_rolling_changes());
         let mut order: Vec<_> =
             rolling.filter_map(|definition| Some((definition, reports.get(&definition.name)?))).collect();
@@ -79,8 +79,8 @@ impl Primary {
             };
             let must_wait =
                 awaited.contains(&service.name) || self.catalog.group_chain(service).skip(1).any(is_on_probation);
-            self.advance_rollout(service, units, must_wait, &holds, &mut rollouts);
-            self.hold_requirements(service, units, &rollouts, &mut holds);
+            self.advance_rollout(service, units, must_wait, &blocked, &mut rollouts);
+            self.block_requirements(service, units, &rollouts, &mut blocked);
             if self.catalog.requirements(service).next().is_some()
                 && (awaited.contains(&service.name) || self.is_restarting(service, units))
             {
@@ -104,17 +104,17 @@ impl Primary {
                 && !self.catalog.is_maintained(&service.name, node)
                 && self.may_start(service, slot, node, &Units::new())
         };
-        units.iter().any(is_changing) || of_service(&self.goal.units, &service.name).any(is_about_to_start)
+        units.iter().any(is_changing) || of_service(&self.placement.units, &service.name).any(is_about_to_start)
     }
 
     /// Keeps the change of a requirement from restarting a queued instance, which would get its new definition out of
     /// turn. Also keeps it from restarting any instance during the turn of another instance.
-    fn hold_requirements<'a>(
+    fn block_requirements<'a>(
         &'a self,
         service: &'a Service,
         units: &[(&UnitReport, &NodeName)],
         rollouts: &Rollouts,
-        holds: &mut Holds<'a>,
+        blocked: &mut BlockedRequirements<'a>,
     ) {
         for (unit, node) in units {
             let at = (unit.slot.clone(), (*node).clone());
@@ -124,22 +124,22 @@ impl Primary {
                 units.iter().any(|(other, at)| {
                     other.state != UnitState::Ready
                         && self.has_failed(other)
-                        && self.goal.units.contains(&(other.slot.clone(), (*at).clone()))
+                        && self.placement.units.contains(&(other.slot.clone(), (*at).clone()))
                 })
             };
-            let is_held = rollouts.queued.contains(&at)
+            let blocks_requirements = rollouts.queued.contains(&at)
                 && !self.is_current(unit)
-                && (self.goal.units.contains(&at) || has_failure())
+                && (self.placement.units.contains(&at) || has_failure())
                 || of_service(&rollouts.turns, &service.name).any(|turn| *turn != at);
             let Some(failure) =
-                is_held.then_some(failure).or_else(|| holds.get(&(&service.name, at.1.clone())).cloned())
+                blocks_requirements.then_some(failure).or_else(|| blocked.get(&(&service.name, at.1.clone())).cloned())
             else {
                 continue;
             };
             let definition = self.catalog.definition(&service.name, unit.version);
             for dependency in definition.into_iter().flat_map(|old| self.catalog.requirements(old)) {
-                let hold = holds.entry((dependency, at.1.clone())).or_default();
-                *hold = hold.take().or_else(|| failure.clone());
+                let entry = blocked.entry((dependency, at.1.clone())).or_default();
+                *entry = entry.take().or_else(|| failure.clone());
             }
         }
     }
@@ -158,18 +158,19 @@ impl Primary {
     /// Returns a dependent that fails on the node of a changed instance, while it works on the node of an instance that
     /// is due.
     fn failed_dependent(&self, service: &Service, due: &[(Slot, NodeName)]) -> Option<&Slot> {
-        let is_old = |node: &NodeName| {
+        let has_old_version = |node: &NodeName| {
             due.iter().any(|(slot, at)| at == node && self.unit(slot, at).is_some_and(|unit| !self.is_current(unit)))
         };
-        let is_new =
-            |node: &NodeName| !is_old(node) && of_service(&self.goal.units, &service.name).any(|(_, at)| at == node);
+        let has_new_version = |node: &NodeName| {
+            !has_old_version(node) && of_service(&self.placement.units, &service.name).any(|(_, at)| at == node)
+        };
         self.order.iter().filter(|definition| definition.requires.contains(&service.name)).find_map(|dependent| {
-            let mut goal = of_service(&self.goal.units, &dependent.name);
+            let mut planned = of_service(&self.placement.units, &dependent.name);
             let is_up = |(slot, node): &&(Slot, NodeName)| {
                 self.unit(slot, node).is_some_and(|unit| unit.state == UnitState::Ready)
             };
-            goal.clone().filter(is_up).find(|(_, node)| is_old(node))?;
-            let (slot, _) = goal.find(|unit| !is_up(unit) && is_new(&unit.1))?;
+            planned.clone().filter(is_up).find(|(_, node)| has_old_version(node))?;
+            let (slot, _) = planned.find(|unit| !is_up(unit) && has_new_version(&unit.1))?;
             let mut reports = self.members.values().filter_map(|member| member.units.get(slot));
             reports.any(|unit| self.has_failed(unit)).then_some(slot)
         })
@@ -179,7 +180,7 @@ impl Primary {
     fn leaves_for_failback(&self, service: &Service, at @ (slot, node): &(Slot, NodeName)) -> bool {
         let Placement { keep, network, apart, .. } = &service.placement;
         !keep
-            && !self.goal.units.contains(at)
+            && !self.placement.units.contains(at)
             && !self.moves.contains_key(slot)
             && network.as_ref().is_none_or(|name| self.members[node].host.networks.get(name) == Some(&Reach::Linked))
             && apart.is_empty()
@@ -195,13 +196,13 @@ impl Primary {
         service: &Service,
         units: &[(&UnitReport, &NodeName)],
         must_wait: bool,
-        holds: &Holds<'_>,
+        blocked: &BlockedRequirements<'_>,
         rollouts: &mut Rollouts,
     ) {
         let due = units.iter().filter(|(unit, node)| self.is_due(service, unit, node));
         let mut due: Vec<_> = due.map(|(unit, node)| (unit.slot.clone(), (*node).clone())).collect();
         // Instances without a new place go last, so that they serve while the others move.
-        due.sort_by_key(|(slot, _)| self.goal.unplaced.contains_key(slot));
+        due.sort_by_key(|(slot, _)| self.placement.unplaced.contains_key(slot));
         // Instances in maintenance are not due, but must still remember the failure.
         let failed_change = self.failed_change(service, units);
         if !due.is_empty() || units.iter().any(|(unit, _)| unit.state == UnitState::Ready && !self.is_current(unit)) {
@@ -215,8 +216,8 @@ impl Primary {
         };
         let mut must_wait = must_wait || units.iter().any(is_ending);
         let mut failure = None;
-        for (slot, node) in
-            of_service(&self.goal.units, &service.name).filter(|(slot, node)| !rollouts.delays(service, slot, node))
+        for (slot, node) in of_service(&self.placement.units, &service.name)
+            .filter(|(slot, node)| !rollouts.delays(service, slot, node))
         {
             let unit = self.unit(slot, node);
             if self.catalog.is_maintained(&service.name, node)
@@ -238,13 +239,13 @@ impl Primary {
             (must_wait, failure) = (true, Some(first.0.clone()));
         }
         // A definition that suits no node must not end one instance after the other (U9).
-        if self.goal.unplaced.contains_key(&first.0)
+        if self.placement.unplaced.contains_key(&first.0)
             && !self.catalog.drained.contains_key(&first.1)
-            && of_service(&self.goal.units, &service.name).next().is_none()
+            && of_service(&self.placement.units, &service.name).next().is_none()
         {
             (must_wait, failure) = (true, Some(first.0.clone()));
         }
-        let hold = |(_, node): &(Slot, NodeName)| holds.get(&(&service.name, node.clone()));
+        let hold = |(_, node): &(Slot, NodeName)| blocked.get(&(&service.name, node.clone()));
         let next = due.iter().find(|unit| !must_wait && hold(unit).is_none());
         let failure = if must_wait { failure } else { hold(first).cloned().flatten() };
         // An order to stop may be in flight, so a turn is never revoked.
@@ -260,10 +261,10 @@ impl Primary {
     /// Returns whether a ready instance must end for a reason that can wait.
     fn is_due(&self, service: &Service, unit: &UnitReport, node: &NodeName) -> bool {
         let (at, is_drained) = ((unit.slot.clone(), node.clone()), self.catalog.drained.contains_key(node));
-        let (site, placement) = (&self.members[node].host, &service.placement);
+        let (host, placement) = (&self.members[node].host, &service.placement);
         let suits = placement.allows(node)
-            && placement.selector.iter().all(|label| site.labels.contains(label))
-            && placement.network.iter().all(|name| site.networks.contains_key(name));
+            && placement.selector.iter().all(|label| host.labels.contains(label))
+            && placement.network.iter().all(|name| host.networks.contains_key(name));
         if unit.state != UnitState::Ready
             || self.is_current(unit) && !is_drained && suits && !self.leaves_for_failback(service, &at)
             // An instance that comes out of maintenance may not hold its name yet.
@@ -274,19 +275,24 @@ impl Primary {
         {
             return false;
         }
-        let moves = || {
-            service.is_exclusive() && of_service(&self.goal.units, &service.name).any(|(slot, _)| *slot == unit.slot)
+        let has_new_node = || {
+            service.is_exclusive()
+                && of_service(&self.placement.units, &service.name).any(|(slot, _)| *slot == unit.slot)
         };
-        let is_mistake = |(at, reason): &(NodeName, Obstacle)| {
+        let is_unsuitable_here = |(at, reason): &(NodeName, Obstacle)| {
             at == node && matches!(reason, Obstacle::Label(_) | Obstacle::NoNetwork(_) | Obstacle::Unlisted)
         };
-        if self.goal.units.contains(&at) {
+        if self.placement.units.contains(&at) {
             !self.is_current(unit)
         } else {
-            let is_needed = self.goal.unplaced.contains_key(&unit.slot) || !self.is_current(unit);
-            is_drained && is_needed && of_service(&self.goal.units, &service.name).next().is_some()
-                || moves()
-                || self.goal.unplaced.get(&unit.slot).is_some_and(|obstacles| obstacles.iter().any(is_mistake))
+            let is_needed = self.placement.unplaced.contains_key(&unit.slot) || !self.is_current(unit);
+            is_drained && is_needed && of_service(&self.placement.units, &service.name).next().is_some()
+                || has_new_node()
+                || self
+                    .placement
+                    .unplaced
+                    .get(&unit.slot)
+                    .is_some_and(|obstacles| obstacles.iter().any(is_unsuitable_here))
         }
     }
 }

@@ -19,11 +19,11 @@ impl Primary {
         if self.unit(slot, node).is_some_and(|unit| unit.state.is_live() || unit.tries > 0) {
             return false;
         }
-        let is_open = |dependency: &ServiceName| self.unsettled.contains(dependency);
+        let is_unsettled = |dependency: &ServiceName| self.unsettled.contains(dependency);
         let has_failed = || self.failures.keys().any(|(name, _)| *name == service.name);
         let awaits_level = service.level > 0 && self.unsettled.iter().any(|other| self.level_of(other) < service.level);
-        service.placement.with.iter().any(is_open)
-            || (awaits_level || service.after.iter().any(is_open)) && !has_failed()
+        service.placement.with.iter().any(is_unsettled)
+            || (awaits_level || service.after.iter().any(is_unsettled)) && !has_failed()
     }
 
     /// Returns whether a service follows storage that is not ready on a node. It would write into the empty mount point.
@@ -36,7 +36,7 @@ impl Primary {
         let live = self.reported_units().filter(|(unit, _)| unit.state.is_live());
         let live = live.map(|(unit, node)| (unit.slot.clone(), node.clone()));
         let lost = self.lost_duties().filter(|(_, duty)| matches!(duty.kind, DutyKind::Fencing | DutyKind::FailedStop));
-        live.filter(|unit| !self.goal.units.contains(unit) && !self.rollouts.queued.contains(unit))
+        live.filter(|unit| !self.placement.units.contains(unit) && !self.rollouts.queued.contains(unit))
             .chain(lost.map(|(slot, duty)| (slot.clone(), duty.holder.name.clone())))
             .collect()
     }

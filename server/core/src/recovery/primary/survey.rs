@@ -36,7 +36,7 @@ impl Primary {
         self.find_processes(now, has_name, &mut survey);
         let ready =
             self.reported_units().filter(|(unit, _)| unit.state == UnitState::Ready).map(|(unit, _)| &unit.slot);
-        let finished = self.goal.units.iter().filter(|(slot, node)| self.catalog.is_finished(slot, node));
+        let finished = self.placement.units.iter().filter(|(slot, node)| self.catalog.is_finished(slot, node));
         survey.ready = ready.chain(finished.map(|(slot, _)| slot)).map(|slot| slot.service.clone()).collect();
         let tickets: BTreeSet<_> = self.order.iter().filter_map(|service| service.ticket.clone()).collect();
         if tickets.is_empty() {
@@ -115,7 +115,7 @@ impl Primary {
             self.catalog.is_finished(slot, node)
                 || self.unit(slot, node).is_some_and(|unit| unit.state == UnitState::Ready)
         };
-        let mut units = of_service(&self.goal.units, name).peekable();
+        let mut units = of_service(&self.placement.units, name).peekable();
         !self.catalog.is_wanted(name) || units.peek().is_some() && units.all(is_ready)
     }
 
@@ -131,7 +131,7 @@ impl Primary {
                 let unit = self.unit(slot, node).filter(|unit| self.is_current(unit) && !self.restarts.contains(at))?;
                 (unit.late && unit.tries > service.restart.tries).then_some(&unit.reason)
             };
-            let mut units = of_service(&self.goal.units, &service.name).map(failure);
+            let mut units = of_service(&self.placement.units, &service.name).map(failure);
             let own_failure = units.next().flatten().filter(|_| units.all(|reason| reason.is_some()));
             let own_failure = own_failure.map(|reason| format!("{} keeps failing: {reason}", service.name));
             let reason = own_failure.or_else(|| {
@@ -145,20 +145,21 @@ impl Primary {
     /// Returns the services that would have no node if the site had these tickets. Services that wait for an operator
     /// or for fencing are left out: another site must not take over because of them.
     fn service_obstacles(&self, tickets: BTreeSet<ServiceName>) -> Reasons<'_> {
-        let goal = place(&self.catalog, &self.levels, &PlacementFacts { tickets: Some(tickets), ..self.facts() });
+        let placement = place(&self.catalog, &self.levels, &PlacementFacts { tickets: Some(tickets), ..self.facts() });
         let (mut reasons, mut waiting) = (Reasons::new(), BTreeSet::new());
-        let is_unplaced = |service: &&Service| of_service(&goal.units, &service.name).next().is_none();
+        let is_unplaced = |service: &&Service| of_service(&placement.units, &service.name).next().is_none();
         for service in self.order.iter().map(AsRef::as_ref).filter(is_unplaced) {
-            let waits = |(_, reason): &(NodeName, Obstacle)| {
+            let awaits_operator_or_fencing = |(_, reason): &(NodeName, Obstacle)| {
                 matches!(
                     reason,
                     Obstacle::Unfenced | Obstacle::After(_) | Obstacle::Unconfirmed | Obstacle::Maintenance
                 )
             };
             let mut required = service.requires.iter().chain(&service.placement.with);
-            match goal.unplaced.get(&Slot { service: service.name.clone(), index: 0 }) {
+            match placement.unplaced.get(&Slot { service: service.name.clone(), index: 0 }) {
                 Some(obstacles)
-                    if !obstacles.iter().any(waits) && !required.any(|dependency| waiting.contains(dependency)) =>
+                    if !obstacles.iter().any(awaits_operator_or_fencing)
+                        && !required.any(|dependency| waiting.contains(dependency)) =>
                 {
                     let reason = format!("{} can run on no node ({})", service.name, obstacles_text(obstacles));
                     reasons.insert(&service.name, reason);

@@ -55,12 +55,13 @@ impl Primary {
     }
 
     fn needs_record(&self, slot: &Slot, site: &NodeName) -> bool {
-        let is_there = self.is_live_on(slot, site) || self.goal.units.contains(&(slot.clone(), site.clone()));
-        self.has_failed_stop(slot, site) || is_there && self.needs_record_to_start(slot, site)
+        let is_live_or_planned =
+            self.is_live_on(slot, site) || self.placement.units.contains(&(slot.clone(), site.clone()));
+        self.has_failed_stop(slot, site) || is_live_or_planned && self.needs_record_to_start(slot, site)
     }
 
     fn has_placement(&self) -> bool {
-        self.goal_facts.is_some() && self.members.values().all(|member| member.has_reported)
+        self.placement_facts.is_some() && self.members.values().all(|member| member.has_reported)
     }
 
     /// Returns a ticket that lacks its record. A ticket has at most one record, or two sites would wait for each other.
@@ -145,7 +146,7 @@ impl Primary {
             let may_have = |site: &NodeName| self.site_state(site).is_none_or(|state| state.tickets.contains_key(name));
             self.catalog.services.contains_key(name) && self.members.keys().any(may_have)
         };
-        let mut earlier = self.catalog.origins.iter().filter(|(_, origin)| origin.revision < version);
+        let mut earlier = self.catalog.ticket_origins.iter().filter(|(_, origin)| origin.revision < version);
         earlier.find_map(|(record @ (ticket, site), _)| {
             let is_lost = !self.members.contains_key(site) || self.is_rebuilt(record);
             let may_run =

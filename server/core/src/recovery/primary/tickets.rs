@@ -5,9 +5,9 @@ use alloc::{collections::BTreeSet, format};
 
 use super::{Outbox, Primary};
 use crate::{
-    recovery::{Shift, placement::PlacementFacts},
+    recovery::{PlannedChange, placement::PlacementFacts},
     types::{Instant, NodeName, ServiceName, Slot, service::Failover},
-    wire::{Trouble, UnitReport, UnitState},
+    wire::{SiteProblem, UnitReport, UnitState},
 };
 
 /// The tickets of a cluster in the cluster above.
@@ -83,26 +83,26 @@ impl Primary {
                 let unit =
                     member.units.get(&Slot { service: name.clone(), index: 0 }).filter(|unit| unit.state.is_live());
                 // Only a ticket that keeps running ignores obstacles: one that has to restart is placed anew.
-                let (is_there, runs_on) = (unit.is_some(), unit.is_some_and(|unit| self.is_current(unit)));
+                let (is_live, runs_on) = (unit.is_some(), unit.is_some_and(|unit| self.is_current(unit)));
                 facts
                     .site_obstacles
                     .extend(site.obstacle(ticket).filter(|_| !runs_on).map(|reason| (key.clone(), reason)));
-                let trouble = site.tickets.get(name).and_then(|services| services.trouble.clone());
-                let stays = is_there && ticket.failover == Failover::Manual;
-                facts.troubles.extend(trouble.filter(|_| !stays).map(|trouble| (key, trouble)));
+                let problem = site.tickets.get(name).and_then(|services| services.problem.clone());
+                let is_pinned = is_live && ticket.failover == Failover::Manual;
+                facts.site_problems.extend(problem.filter(|_| !is_pinned).map(|problem| (key, problem)));
             }
         }
     }
 
     /// Turns each forecast move of a ticket into a stop, if its services would not work in the target site.
-    pub(super) fn drop_troubled_sites(&self, shifts: &mut [Shift]) {
-        for shift in shifts {
-            let trouble = |site: &NodeName| {
-                let (kind, reason) = self.site_state(site)?.tickets.get(&shift.slot.service)?.trouble.as_ref()?;
-                (*kind != Trouble::EarlierFailure).then(|| format!("{site}: {reason}"))
+    pub(super) fn mark_failing_ticket_moves(&self, changes: &mut [PlannedChange]) {
+        for change in changes {
+            let problem = |site: &NodeName| {
+                let (kind, reason) = self.site_state(site)?.tickets.get(&change.slot.service)?.problem.as_ref()?;
+                (*kind != SiteProblem::EarlierFailure).then(|| format!("{site}: {reason}"))
             };
-            if let Some(reason) = shift.to.as_ref().and_then(trouble) {
-                (shift.to, shift.reason) = (None, reason);
+            if let Some(reason) = change.to.as_ref().and_then(problem) {
+                (change.to, change.reason) = (None, reason);
             }
         }
     }

@@ -7,8 +7,8 @@ fn u9_plan_names_each_instance_that_restarts_with_a_changed_one() {
     let mut cluster = Cluster::new(&["n1", "n2"], [chain(), vec![service("other", &[])]].concat());
     let (mut catalog, edits) = (Catalog::clone(&cluster.catalog), vec![Edit::Put(Arc::new(service("db", &[])))]);
     catalog.apply(edits.clone());
-    let forecast =
-        cluster.nodes[&node("n1")].forecast(&ForecastInput { catalog: Some(catalog), ..ForecastInput::default() });
+    let forecast = cluster.nodes[&node("n1")]
+        .forecast(&ForecastScenario { catalog: Some(catalog), ..ForecastScenario::default() });
     let expected: Vec<_> = forecast
         .unwrap()
         .into_iter()
@@ -52,7 +52,7 @@ fn u9_forecast_names_the_move_of_a_group_whose_member_is_displaced() {
     let mut cluster = Cluster::new(&["n1", "n2", "n3"], vec![rival, disk, db, vip]);
     assert_eq!(cluster.host("db").as_deref(), Some("n3"));
     let forecast =
-        cluster.nodes[&node("n1")].forecast(&ForecastInput { drained: [node("n2")].into(), ..<_>::default() });
+        cluster.nodes[&node("n1")].forecast(&ForecastScenario { drained: [node("n2")].into(), ..<_>::default() });
     let forecast = forecast.unwrap();
     cluster.edit(vec![Edit::Drain(node("n2"), Some(String::new()))]);
     cluster.advance(1000);

@@ -108,7 +108,7 @@ fn drain_stops_and_starts_in_dependency_order() {
     let mut cluster = Cluster::with_empty_log(&["n1", "n2"], chain());
     let host = cluster.host("db").unwrap();
     let shifts = cluster.nodes[&node("n1")]
-        .forecast(&ForecastInput { drained: [node(&host)].into(), ..ForecastInput::default() });
+        .forecast(&ForecastScenario { drained: [node(&host)].into(), ..ForecastScenario::default() });
     cluster.edit(vec![Edit::Drain(node(&host), Some(String::from("new disk")))]);
     assert_order(&cluster.take_log(), &["stop web", "stop db", "start db"]);
     assert_ne!(cluster.host("db").unwrap(), host);

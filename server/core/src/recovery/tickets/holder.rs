@@ -10,7 +10,7 @@ use super::{
 use crate::{
     recovery::{ProcessEvent, ProcessEventKind, ProcessOrder},
     types::{Duration, Instant, Path, ServiceName, Slot, Token, service::Service},
-    wire::{SiteState, SiteTicket, Trouble},
+    wire::{SiteProblem, SiteState, SiteTicket},
 };
 
 /// Time for which a new seat keeps the names of the last seat, until it has a right of its own.
@@ -57,7 +57,7 @@ pub struct TicketHolder {
     survey: Option<SiteSurvey>,
     /// The tickets that have left this site after a failure, and have not been ready here since.
     failures: BTreeMap<ServiceName, Failure>,
-    facts: Vec<ProcessEvent>,
+    events: Vec<ProcessEvent>,
 }
 
 #[derive(Clone, Debug)]
@@ -69,7 +69,7 @@ struct Ticket {
     /// Whether that end is a guess, because an earlier seat has started the run.
     is_inherited: bool,
     /// The last event that was sent to the seat, so that it is not repeated.
-    health: Option<ProcessEventKind>,
+    last_event: Option<ProcessEventKind>,
     /// The time since which one of the ticket's services has had no node.
     unplaced_since: Option<Instant>,
     /// The time since which all the ticket's services have been ready.
@@ -99,21 +99,21 @@ struct Failure {
 
 impl Ticket {
     fn new(run: TicketRun, stage: Stage, until: Option<Instant>) -> Self {
-        Self { run, stage, until, is_inherited: false, health: None, unplaced_since: None, ready_since: None }
+        Self { run, stage, until, is_inherited: false, last_event: None, unplaced_since: None, ready_since: None }
     }
 
     /// Returns the reason why the ticket's services do not work in this site.
-    fn trouble(&self, now: Instant, survey: &SiteSurvey) -> Option<(Trouble, String)> {
+    fn trouble(&self, now: Instant, survey: &SiteSurvey) -> Option<(SiteProblem, String)> {
         let services = survey.tickets.get(&self.run.service.name)?;
         let has_waited = self.unplaced_since.is_some_and(|since| now.since(since) >= PLACEMENT_TIMEOUT);
-        let obstacle = services.obstacle.clone().filter(|_| has_waited).map(|reason| (Trouble::NoNode, reason));
-        shutdown_trouble(survey).or(services.failure.clone().map(|reason| (Trouble::Failure, reason))).or(obstacle)
+        let obstacle = services.obstacle.clone().filter(|_| has_waited).map(|reason| (SiteProblem::NoNode, reason));
+        shutdown_problem(survey).or(services.failure.clone().map(|reason| (SiteProblem::Failure, reason))).or(obstacle)
     }
 }
 
 /// Returns the problem of all tickets in a site that shuts down. They move while the site can still report their end.
-fn shutdown_trouble(survey: &SiteSurvey) -> Option<(Trouble, String)> {
-    survey.shuts_down.then(|| (Trouble::NoNode, String::from("the site shuts down")))
+fn shutdown_problem(survey: &SiteSurvey) -> Option<(SiteProblem, String)> {
+    survey.shuts_down.then(|| (SiteProblem::NoNode, String::from("the site shuts down")))
 }
 
 impl TicketHolder {
@@ -124,9 +124,9 @@ impl TicketHolder {
         let kind = ProcessEventKind::Adopted { service, generation, level, ready, in_maintenance: false };
         let ticket =
             Ticket::new(run, if is_ending { Stage::Ending } else { Stage::Held }, Some(now + INHERITED_RIGHT_TIME));
-        let ticket = Ticket { is_inherited: true, health: ready.then_some(ProcessEventKind::Ready), ..ticket };
+        let ticket = Ticket { is_inherited: true, last_event: ready.then_some(ProcessEventKind::Ready), ..ticket };
         if self.tickets.insert(slot.clone(), ticket).is_none() {
-            self.facts.push(ProcessEvent { slot, run: number, kind });
+            self.events.push(ProcessEvent { slot, run: number, kind });
         }
     }
 
@@ -135,7 +135,7 @@ impl TicketHolder {
         match order {
             ProcessOrder::Launch { slot, run, service, generation, level, token, .. } => {
                 if let Some(reason) = self.survey.as_ref().and_then(|_| self.site_state(now).obstacle(&service)) {
-                    return self.facts.push(ProcessEvent { slot, run, kind: ProcessEventKind::CannotRun(reason) });
+                    return self.events.push(ProcessEvent { slot, run, kind: ProcessEventKind::CannotRun(reason) });
                 }
                 let run = TicketRun { run, service, generation, level, token };
                 self.tickets.insert(slot, Ticket::new(run, Stage::Waiting, until));
@@ -147,7 +147,7 @@ impl TicketHolder {
                 }
             }
             ProcessOrder::Keep { slot, run, keep } => {
-                self.facts.push(ProcessEvent { slot, run, kind: ProcessEventKind::KeepAcknowledged(keep) });
+                self.events.push(ProcessEvent { slot, run, kind: ProcessEventKind::KeepAcknowledged(keep) });
             }
             ProcessOrder::Freeze { .. }
             | ProcessOrder::Thaw { .. }
@@ -214,7 +214,7 @@ impl TicketHolder {
             ticket.unplaced_since = ticket.unplaced_since.or(Some(now)).filter(|_| is_unplaced);
             let is_free = survey.is_free(&slot.service);
             let failed_stop = survey.failed_stops.get(&slot.service).map(|name| format!("{name} has failed to stop"));
-            let fact = match (ticket.stage, ticket.trouble(now, &survey)) {
+            let event = match (ticket.stage, ticket.trouble(now, &survey)) {
                 (Stage::Ending, _) if is_free => Some(ProcessEventKind::Exited(String::from("stopped"))),
                 (Stage::Lapsed, _) if is_free => Some(ProcessEventKind::RightExpired),
                 (Stage::Ending | Stage::Lapsed, _) if failed_stop.is_some() => failed_stop.map(ProcessEventKind::Stuck),
@@ -234,10 +234,10 @@ impl TicketHolder {
                 }
                 _ => None,
             };
-            let has_ended = matches!(fact, Some(ProcessEventKind::Exited(_) | ProcessEventKind::RightExpired));
-            if let Some(kind) = fact.filter(|fact| ticket.health.as_ref() != Some(fact)) {
-                ticket.health = Some(kind.clone());
-                self.facts.push(ProcessEvent { slot: slot.clone(), run: ticket.run.run, kind });
+            let has_ended = matches!(event, Some(ProcessEventKind::Exited(_) | ProcessEventKind::RightExpired));
+            if let Some(kind) = event.filter(|event| ticket.last_event.as_ref() != Some(event)) {
+                ticket.last_event = Some(kind.clone());
+                self.events.push(ProcessEvent { slot: slot.clone(), run: ticket.run.run, kind });
             }
             // A service without a readiness check is ready for a moment at each start, so failures clear after a delay.
             let is_ready = ticket.stage == Stage::Held && services.is_some_and(|services| services.is_ready);
@@ -253,8 +253,8 @@ impl TicketHolder {
     }
 
     /// Returns the events for the seat since the last call.
-    pub fn take_facts(&mut self) -> Vec<ProcessEvent> {
-        core::mem::take(&mut self.facts)
+    pub fn take_events(&mut self) -> Vec<ProcessEvent> {
+        core::mem::take(&mut self.events)
     }
 
     /// Returns whether the site has no ticket, not even one that is ending.
@@ -319,16 +319,16 @@ impl TicketHolder {
         for (name, services) in &survey.tickets {
             let ticket = self.tickets.get(&Slot { service: name.clone(), index: 0 });
             let failure = self.failures.get(name).map(|Failure { reason, pause_end, .. }| {
-                (if now < *pause_end { Trouble::Failure } else { Trouble::EarlierFailure }, reason.clone())
+                (if now < *pause_end { SiteProblem::Failure } else { SiteProblem::EarlierFailure }, reason.clone())
             });
-            let trouble = match ticket.filter(|ticket| matches!(ticket.stage, Stage::Waiting | Stage::Held)) {
+            let problem = match ticket.filter(|ticket| matches!(ticket.stage, Stage::Waiting | Stage::Held)) {
                 Some(ticket) => ticket.trouble(now, survey),
-                None => shutdown_trouble(survey)
-                    .or(services.obstacle.clone().map(|reason| (Trouble::NoNode, reason)))
+                None => shutdown_problem(survey)
+                    .or(services.obstacle.clone().map(|reason| (SiteProblem::NoNode, reason)))
                     .or(failure),
             };
             let TicketSurvey { slowest, requires_fencing, is_disabled, .. } = services.clone();
-            state.tickets.insert(name.clone(), SiteTicket { slowest, trouble, requires_fencing, is_disabled });
+            state.tickets.insert(name.clone(), SiteTicket { slowest, problem, requires_fencing, is_disabled });
         }
         state
     }

@@ -81,8 +81,8 @@ fn redefine(world: &mut World, templates: &[Service], rng: &mut Rng) {
 fn resume_edits(world: &World) -> Vec<Edit> {
     let catalog = world.catalog().unwrap_or_default();
     let drains = catalog.drained.keys().map(|node| Edit::Drain(node.clone(), None));
-    let stops = catalog.intents.keys().map(|name| Edit::SetIntent(name.clone(), None));
-    drains.chain(stops).chain(catalog.maintained.keys().map(|scope| Edit::Maintain(scope.clone(), None))).collect()
+    let stops = catalog.stop_intents.keys().map(|name| Edit::SetIntent(name.clone(), None));
+    drains.chain(stops).chain(catalog.in_maintenance.keys().map(|scope| Edit::Maintain(scope.clone(), None))).collect()
 }
 
 fn random_operation(world: &mut World, service: &Service, rng: &mut Rng) {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_core::{
     database::catalog::Edit,
-    recovery::ForecastInput,
+    recovery::ForecastScenario,
     types::{
         Features,
         service::{Count, Service},
@@ -173,7 +173,7 @@ fn u9_forecasts_come_true() {
     for failing in [&[0][..], &[1], &[1, 2], &[0, 2]] {
         let mut world = with_chain(9);
         let question =
-            ForecastInput { gone: failing.iter().copied().map(host::name).collect(), ..ForecastInput::default() };
+            ForecastScenario { gone: failing.iter().copied().map(host::name).collect(), ..ForecastScenario::default() };
         let shifts = world.hosts.iter().find_map(|host| host.node.as_ref()?.forecast(host.now(world.time), &question));
         let placement = |world: &World| {
             BTreeSet::from_iter(world.instances().into_iter().map(|(host, slot, _)| (slot, host::name(host))))

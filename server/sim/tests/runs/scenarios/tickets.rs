@@ -83,7 +83,7 @@ impl Fixture {
 
     fn move_to(&mut self, site: usize) {
         let slot = Slot { service: self.ticket.name.clone(), index: 0 };
-        let command = Command::Direct { ticket: 0, directive: Directive::Move(slot, host::name(site)) };
+        let command = Command::Direct { caller_id: 0, directive: Directive::Move(slot, host::name(site)) };
         let primary = self.hierarchy.leading_site().unwrap();
         self.hierarchy.above.handle(primary, Event::Command(command));
     }

@@ -86,9 +86,9 @@ fn a_barrier_that_is_not_passed_in_time_is_broken() {
     let timed = Plan { deadline: Some(Duration::from_secs(3)), ..plan(Parties::Count(2)) };
     fixture.enter(a, &timed, "n1").unwrap();
     assert_eq!(fixture.clocks.last(), Some(&Clock::Barrier(path("barrier"), 1, Duration::from_secs(3))));
-    fixture.apply(EntryKind::Overdue { path: path("barrier"), generation: 1 }).unwrap();
+    fixture.apply(EntryKind::BarrierTimedOut { path: path("barrier"), generation: 1 }).unwrap();
     assert_eq!(fixture.steps().last(), Some(&BarrierStep::Aborted(AbortReason::Overdue)));
-    fixture.apply(EntryKind::Overdue { path: path("barrier"), generation: 1 }).unwrap();
+    fixture.apply(EntryKind::BarrierTimedOut { path: path("barrier"), generation: 1 }).unwrap();
     assert_eq!(fixture.state.barrier("barrier").unwrap().generation, 2, "once");
     fixture.request(Some(a), None, Act::Close).unwrap();
     assert_eq!(fixture.state.barrier("barrier"), None, "nobody is left that came to it");

@@ -14,7 +14,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use crate::{
     quorum::tally::{Configs, majority},
     types::{Identity, NodeId},
-    wire::{Memory, Participant},
+    wire::{LogState, Participant},
 };
 
 /// The choice of a replica.
@@ -35,17 +35,18 @@ pub fn decide(
     replaced: &BTreeSet<NodeId>,
     me: &Identity,
     members: &[Participant],
-    memories: &BTreeMap<Identity, Memory>,
+    log_states: &BTreeMap<Identity, LogState>,
 ) -> ReplicaChoice {
-    let replicas = memories.iter().filter_map(|(identity, memory)| Some((identity, memory.head.as_ref()?)));
+    let replicas = log_states.iter().filter_map(|(identity, log_state)| Some((identity, log_state.head.as_ref()?)));
     let best = replicas.max_by_key(|(identity, head)| (head.epoch, head.end, *identity == me));
     let begin = best.and_then(|(_, head)| head.begin.as_ref());
     // An informed member cannot have forgotten a later grant: it has a replica, or restarted before that grant's view.
-    let is_informed =
-        |memory: &Memory| memory.head.is_some() || begin.is_some_and(|begin| memory.started < begin.view.incarnation);
-    let is_informed = |member: &&Participant| memories.get(&member.identity).is_some_and(is_informed);
+    let is_informed = |log_state: &LogState| {
+        log_state.head.is_some() || begin.is_some_and(|begin| log_state.promised_at_start < begin.view.incarnation)
+    };
+    let is_informed = |member: &&Participant| log_states.get(&member.identity).is_some_and(is_informed);
     let informed: BTreeSet<NodeId> = members.iter().filter(is_informed).map(|member| member.identity.id).collect();
-    let missing = |member: &&Participant| !memories.contains_key(&member.identity);
+    let missing = |member: &&Participant| !log_states.contains_key(&member.identity);
     let previous_members = begin.into_iter().flat_map(|begin| begin.members.iter());
     let missing: BTreeSet<NodeId> = previous_members.filter(missing).map(|member| member.identity.id).collect();
     if let Some((identity, _)) = best
@@ -54,7 +55,7 @@ pub fn decide(
     {
         return ReplicaChoice::Take(identity.clone());
     }
-    let all_answered = members.iter().all(|member| memories.contains_key(&member.identity));
+    let all_answered = members.iter().all(|member| log_states.contains_key(&member.identity));
     let is_member = |id: &NodeId| members.iter().any(|member| member.identity.id == *id);
     let has_lost_state = |id: &NodeId| !informed.contains(id) && (is_member(id) || replaced.contains(id));
     if all_answered && !is_minority(configs, has_lost_state) { ReplicaChoice::Lost } else { ReplicaChoice::Wait }
@@ -79,7 +80,7 @@ mod tests {
     use crate::{
         quorum::tally::Configs,
         types::{Boot, Duration, Epoch, Identity, Incarnation, NodeId, NodeName, Revision, ViewId},
-        wire::{Begin, Head, Memory, Participant},
+        wire::{Begin, Head, LogState, Participant},
     };
 
     /// Returns a node whose earlier starts had promised this incarnation. The number also distinguishes its starts.
@@ -114,12 +115,13 @@ mod tests {
     ) -> ReplicaChoice {
         let replaced: BTreeSet<NodeId> = replaced.iter().map(|number| NodeId([*number; 16])).collect();
         let members: Vec<Participant> = answers.iter().map(|(member, _)| member.clone()).collect();
-        let memory = |node: &Participant, head| Memory { started: Incarnation(node.identity.boot.count), head };
-        let memories: BTreeMap<_, _> = answers
+        let log_state =
+            |node: &Participant, head| LogState { promised_at_start: Incarnation(node.identity.boot.count), head };
+        let log_states: BTreeMap<_, _> = answers
             .iter()
-            .filter_map(|(node, head)| Some((node.identity.clone(), memory(node, head.clone()?))))
+            .filter_map(|(node, head)| Some((node.identity.clone(), log_state(node, head.clone()?))))
             .collect();
-        decide(configs, &replaced, &members[0].identity, &members, &memories)
+        decide(configs, &replaced, &members[0].identity, &members, &log_states)
     }
 
     fn take(member: &Participant) -> ReplicaChoice {
