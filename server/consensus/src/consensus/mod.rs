@@ -122,7 +122,7 @@ struct Inner<M: Machine> {
 }
 
 impl<M: Machine> Consensus<M> {
-    /// Opens the database among the files of this node: in a folder, or in a [paged store](quorate_paged_store::Volume). A node
+    /// Opens the database among the files of this node: in a folder, or in a [paged store](quorate_paged_store::PagedStore). A node
     /// that took part in a cluster resumes that, with the machine at the last entry known to be committed. The node
     /// campaigns only on request.
     ///
