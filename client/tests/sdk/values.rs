@@ -60,11 +60,11 @@ async fn c4_broken_snapshots_and_transactions_are_discarded() {
 async fn cache_is_stale_until_new_snapshot_is_whole() {
     let agent = MockAgent::start("n1").await;
     agent.watch_values(vec![send(snapshot("a", true, false), "1"), Step::End]);
-    agent.watch_values(vec![send(snapshot("b", true, true), "")]);
+    agent.watch_values(vec![send(snapshot("b", true, true), ""), Step::End]);
+    agent.watch_values(Vec::new());
     let cache = client(&[&agent.address]).cache_values("", TIMEOUT).await.unwrap();
-    agent.wait_for_calls(2).await;
-    // The partial snapshot must not reach the cache in this time.
-    tokio::time::sleep(Duration::from_millis(20)).await;
+    // The third call shows that the client has read the partial snapshot.
+    agent.wait_for_calls(3).await;
     assert_eq!((cache.is_stale(), cache.get("a"), cache.get("b")), (true, Some(value("a")), None));
 }
 

@@ -81,8 +81,14 @@ async fn api_with(watchers: usize, buffer: usize) -> TestApi {
     let allowed = AllowedHosts::of(Vec::new(), "n1", None, context.metrics());
     let layers =
         ApiLayers { allowed_hosts: allowed, request_limit: intake, level_router: LevelRouterLayer::new("test", None) };
-    let server =
-        tokio::spawn(serve(listener.into(), Arc::new(context), layers, ConnectionLimits::for_tests(64), None, TIMEOUT));
+    let limits = ConnectionLimits {
+        max_connections: 64,
+        spare_connections: 0,
+        probation_timeout: TIMEOUT,
+        probation_bytes: 64 * 1024,
+        refused: <_>::default(),
+    };
+    let server = tokio::spawn(serve(listener.into(), Arc::new(context), layers, limits, None, TIMEOUT));
     let channel = Channel::from_shared(format!("http://{address}")).unwrap().connect().await.unwrap();
     TestApi { fake, address, channel, stopping, server }
 }

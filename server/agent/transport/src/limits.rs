@@ -37,10 +37,10 @@ pub struct ConnectionLimits {
     pub refused: RefusalCounters,
 }
 
+#[cfg(test)]
 impl ConnectionLimits {
     /// Returns limits for `limit` connections, with a timeout that suffices on any machine.
-    #[must_use]
-    pub fn for_tests(limit: usize) -> Self {
+    pub(crate) fn for_tests(limit: usize) -> Self {
         let probation_timeout = Duration::from_secs(20);
         Self {
             max_connections: limit,

@@ -219,7 +219,7 @@ fn barrier(from: pb::BarrierRecord) -> Result<Barrier, WireError> {
             (false, false) => Phase::Gathering,
         },
         arrived: list("barrier.arrived", from.arrived, arrival)?.into_iter().collect(),
-        leaving: from.leaving.into_iter().map(session).collect(),
+        leaving: list("barrier.leaving", from.leaving, |from| Ok(session(from)))?.into_iter().collect(),
         early: list("barrier.early", from.early, arrival)?.into_iter().collect(),
         nodes: names("barrier.nodes", from.nodes)?.into_iter().collect(),
         wanted: from.wanted,
