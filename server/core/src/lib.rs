@@ -7,7 +7,7 @@
 //!   recovery      services and programs, level by level after each change
 //!   coordination  sessions, names, barriers: a log in memory, copied to all members
 //!   quorum        voters, lease, epoch; a consensus library replicates the cluster database
-//!   integration   link facts in, agreed views out
+//!   integration   membership: link states in, agreed member lists (views) out
 //!   discovery     addresses in, peers to link to out
 //!   link          channels bound into one ordered stream to a peer
 //!   channel       heartbeats, up or down, round-trip time
@@ -43,7 +43,7 @@ pub mod types;
 pub mod values;
 pub mod wire;
 
-pub use discovery::REMEMBERED;
+pub use discovery::STORED_PEERS_SOURCE;
 pub use node::{
     Command, DepartureKind, DepartureVerdict, DurableState, Effect, Event, LogEvent, Node, NotReady, Outcome,
     Publication, Readiness, StaleReason, Timer,

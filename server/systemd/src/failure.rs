@@ -12,7 +12,9 @@ pub(crate) fn is_booted() -> bool {
 #[non_exhaustive]
 pub enum Failure {
     /// The arguments are invalid.
-    #[error("start, stop, kill or watch, the name of a unit and, to watch, for how long")]
+    #[error(
+        "expected `start|stop|kill|probe|strict-probe|acquire|release|release-or-kill UNIT` or `watch UNIT DURATION`"
+    )]
     Usage,
     /// The async runtime cannot be started.
     #[error("cannot start: {0}")]
@@ -34,7 +36,7 @@ pub enum Failure {
         booted: bool,
     },
     /// The runner cannot be notified of the start, so the unit is not started.
-    #[error("its runner cannot be told that it is started: {0}")]
+    #[error("the unit was not started, because its runner cannot be notified: {0}")]
     NotifyFailed(io::Error),
     /// systemd refuses a request.
     #[error("systemd, asked for {method}: {error}")]

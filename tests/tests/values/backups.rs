@@ -32,7 +32,7 @@ async fn d4_revisions_rise_when_one_backup_is_restored_into_two_new_clusters() {
     for _ in 0..2 {
         put_all(&client, ["stock"], b"99").await;
         let lost = put_all(&client, ["stock"], b"98").await;
-        restart_all(&mut cluster, false).await;
+        wipe_and_restart_all(&mut cluster).await;
         client.restore(&backup, Some(&uid), false).await.unwrap();
         assert!(put_all(&client, ["stock"], b"5").await > lost);
     }
@@ -44,7 +44,7 @@ async fn d4_revision_from_before_a_restore_matches_no_other_content() {
     let (client, uid) = (client(&cluster), cluster.quorum("n1").await.cluster_uid);
     let revision = put_all(&client, ["changed", "deleted", "other"], b"precious").await;
     let backup = client.backup().await.unwrap();
-    restart_all(&mut cluster, false).await;
+    wipe_and_restart_all(&mut cluster).await;
     assert_eq!(put_all(&client, ["changed", "deleted"], b"default").await, revision);
     client.delete_value("deleted").await.unwrap();
     client.restore(&backup, Some(&uid), false).await.unwrap();
@@ -200,7 +200,7 @@ async fn failed_job_stays_due_when_a_restore_renumbers_its_claim() {
     let job = ["once", "job", "--every=100years", "--retry", "--", "sh", "-c", "exit 7"];
     assert_eq!(cluster.cli(&["n1"]).run(&job).await.code, 7);
     let backup = client.backup().await.unwrap();
-    restart_all(&mut cluster, false).await;
+    wipe_and_restart_all(&mut cluster).await;
     put_all(&client, ["once/job"], b"other").await;
     client.restore(&backup, Some(&uid), false).await.unwrap();
     assert_eq!(cluster.cli(&["n1"]).run(&job).await.code, 7);
@@ -280,7 +280,7 @@ async fn c2_retry_after_a_restore_into_a_new_cluster_changes_nothing() {
     stub(&cluster, "n1").put_value(first.clone()).await.unwrap();
     put_all(&client, ["a"], b"new").await;
     let backup = client.backup().await.unwrap();
-    restart_all(&mut cluster, false).await;
+    wipe_and_restart_all(&mut cluster).await;
     client.restore(&backup, Some(&uid), false).await.unwrap();
     let retry = v1::PutValueRequest { request_age: seconds(50), ..first };
     assert_reason(stub(&cluster, "n1").put_value(retry).await, "REQUEST_FORGOTTEN");

@@ -48,7 +48,7 @@ async fn d7_list_does_not_continue_in_a_new_cluster_of_the_same_name() {
     put_all(&client(&cluster), ["a", "b"], b"old").await;
     let list = v1::ListValuesRequest { page_size: 1, ..<_>::default() };
     let page_token = stub(&cluster, "n1").list_values(list.clone()).await.unwrap().into_inner().next_page_token;
-    restart_all(&mut cluster, false).await;
+    wipe_and_restart_all(&mut cluster).await;
     put_all(&client(&cluster), ["a", "b"], b"new").await;
     let next_page = v1::ListValuesRequest { page_token, ..list };
     assert_reason(stub(&cluster, "n1").list_values(next_page).await, "BAD_PAGE_TOKEN");
@@ -68,7 +68,7 @@ async fn c4_filtered_watch_resumes_with_previous_values_after_all_agents_restart
         assert_eq!(change.previous.unwrap().value, previous);
         cursor = change.cursor;
         if node == "n1" {
-            restart_all(&mut cluster, true).await;
+            restart_all(&mut cluster).await;
         }
     }
 }

@@ -15,7 +15,7 @@ async fn d6_leases_survive_a_restart_and_a_restore_and_never_end_early() {
     stub(&cluster, "n2").put_value(v1::PutValueRequest { lease_id, ..put("long", "1") }).await.unwrap();
     let (backup, started) = (client(&cluster).backup().await.unwrap(), Instant::now());
     stub(&cluster, "n3").put_value(v1::PutValueRequest { ttl: seconds(4), ..put("short", "1") }).await.unwrap();
-    restart_all(&mut cluster, true).await;
+    restart_all(&mut cluster).await;
     let (client, mut stub) = (client(&cluster), stub(&cluster, "n2"));
     wait_until("the short lease to expire", async || read_all(&client).await.keys().eq(["long"])).await;
     assert!(started.elapsed() >= Duration::from_secs(4));

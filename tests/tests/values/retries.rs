@@ -34,7 +34,7 @@ async fn c1_duplicate_of_a_failed_request_fails_after_a_restart_too() {
     let request = v1::PutValueRequest { conditions, request_id: "one".into(), ..put("a", "late") };
     assert_reason(stub(&cluster, "n1").put_value(request.clone()).await, "VALUE_CHANGED");
     assert_eq!(put_all(&client(&cluster), ["a"], b"1").await, 1);
-    restart_all(&mut cluster, true).await;
+    restart_all(&mut cluster).await;
     assert_reason(stub(&cluster, "n1").put_value(request).await, "VALUE_CHANGED");
 }
 

@@ -50,7 +50,7 @@ async fn d5_space_of_a_restore_returns_after_its_agent_has_died() {
     let mut cluster = plan(1).start_with_quorum().await;
     put_each(&client(&cluster), 0..70, &vec![7; MIB]).await;
     let (backup, uid) = (client(&cluster).backup().await.unwrap(), cluster.quorum("n1").await.cluster_uid);
-    restart_all(&mut cluster, false).await;
+    wipe_and_restart_all(&mut cluster).await;
     let (client, pieces) = (client(&cluster), backup.chunks(MIB / 16).map(<[u8]>::to_vec).collect::<Vec<_>>());
     let mut restore =
         Box::pin(client.restore_from(|| stream::iter(pieces.clone()).chain(stream::pending()), Some(&uid), false));
@@ -60,7 +60,7 @@ async fn d5_space_of_a_restore_returns_after_its_agent_has_died() {
         result = &mut restore => panic!("{result:?}"),
         () = wait_until("staged values", async || mib() > 60) => {}
     }
-    restart_all(&mut cluster, true).await;
+    restart_all(&mut cluster).await;
     let limit = MAX_WAIT + std::time::Duration::from_secs(90);
     wait_for("the space", limit, async || if mib() < 20 { Ok(()) } else { Err(mib()) }).await;
 }

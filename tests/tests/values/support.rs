@@ -64,9 +64,15 @@ pub fn assert_reason<T>(result: Result<T, Status>, reason: &str) {
     assert!(String::from_utf8_lossy(status.details()).contains(reason), "{status:?} instead of {reason}");
 }
 
-/// Kills all agents, and starts them again: with their data, or as a new cluster. Waits until values are served.
-pub async fn restart_all(cluster: &mut Cluster, keeps_data: bool) {
-    cluster.restart_all(keeps_data).await;
+/// Kills all agents, and starts them again with their data. Waits until values are served.
+pub async fn restart_all(cluster: &mut Cluster) {
+    cluster.restart_all(true).await;
+    read_all(&client(cluster)).await;
+}
+
+/// Kills all agents, deletes their data, and starts them as a new cluster. Waits until values are served.
+pub async fn wipe_and_restart_all(cluster: &mut Cluster) {
+    cluster.restart_all(false).await;
     read_all(&client(cluster)).await;
 }
 

@@ -5,8 +5,7 @@ Exit codes:
   0  done (also after Ctrl-C in --follow and --watch)
   1  any other error
   2  usage: a flag or a value was not accepted, by this program or by the agent
-  3  no agent can be reached or trusted, or the agent has no view yet; with 1, 3 and 6
-     the error says so if the change may have been made
+  3  no agent can be reached or trusted, or the agent has no view yet
   4  not found
   5  refused: the state of the cluster does not allow it, or it changed meanwhile
   6  no answer in time, or not recovered within --wait
@@ -16,6 +15,7 @@ Exit codes:
   10 a service does not run (quorate service why, service apply --wait)
   11 quorum, but another problem (quorate status --check, upgrade --run)
   12 access denied, or a bad access key
+  With 1, 3 and 6, the error says if the change may still have been made.
   With a command after --: the exit code of the command; 126 and 127 when it cannot be run.
 
 Examples:

@@ -41,7 +41,7 @@ pub(super) async fn watch(handle: Handle, files: Files, problems: Problems) {
     }
 }
 
-/// Returns whether only a deletion of values can give this disk much space.
+/// Returns whether there are many values, and the cluster's files take more than half of the disk.
 async fn is_filled_by_values(store: &Store, files: Files) -> bool {
     let names = [quorate_consensus::FILE, quorate_consensus::JOURNAL, quorate_values::FILE];
     let usage = store.usage();
@@ -49,6 +49,8 @@ async fn is_filled_by_values(store: &Store, files: Files) -> bool {
         && read_blocking(store, move |_| files.fills_most_of_disk(&names)).await
 }
 
+/// Returns whether new values must be refused: the cluster's data fills the disk of one up-to-date voter, or the disks of
+/// half of the voters are nearly full.
 async fn are_voters_full(handle: &Handle) -> bool {
     let disks = voter_disks(handle).await;
     let full = disks.iter().filter(|disk| **disk == DiskSpace::Full).count();

@@ -9,7 +9,7 @@ use quorate_agent_host::store::peers;
 use quorate_agent_runtime::driver::Handle;
 use quorate_agent_transport::discovery::Sink;
 use quorate_core::{
-    REMEMBERED,
+    STORED_PEERS_SOURCE,
     status::{MembershipState, NodeStatus, ViewState},
     types::{Address, NodeName},
 };
@@ -19,7 +19,7 @@ use tokio::task::spawn_blocking;
 /// addresses of the view's members.
 pub(super) async fn run(folder: PathBuf, me: NodeName, handle: Handle, sink: Sink) {
     let (mut stored, mut owners) = (peers::load(&folder), peers::load_owners(&folder));
-    if !stored.is_empty() && sink.send((REMEMBERED.into(), stored.iter().cloned().collect())).await.is_err() {
+    if !stored.is_empty() && sink.send((STORED_PEERS_SOURCE.into(), stored.iter().cloned().collect())).await.is_err() {
         return;
     }
     let mut views = handle.watch_view();
@@ -31,7 +31,7 @@ pub(super) async fn run(folder: PathBuf, me: NodeName, handle: Handle, sink: Sin
         };
         if state == ViewState::Stable && members > 1 {
             // From here on, the core searches for lost members by itself.
-            if std::mem::take(&mut has_offered) && sink.send((REMEMBERED.into(), Vec::new())).await.is_err() {
+            if std::mem::take(&mut has_offered) && sink.send((STORED_PEERS_SOURCE.into(), Vec::new())).await.is_err() {
                 return;
             }
             let Ok(nodes) = handle.nodes().await else { return };

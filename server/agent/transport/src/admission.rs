@@ -1,5 +1,5 @@
-//! Client and server for admission requests that come directly to a peer port. They carry secrets, so they need TLS in
-//! every mode.
+//! Client and server for admission requests (joins, invitations and certificates) that come directly to a peer port.
+//! They carry secrets, so they need TLS in every mode.
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 

@@ -1,6 +1,6 @@
 //! The heartbeats of a leader.
 //!
-//! The library would wake up five times for each heartbeat, to check whether it is due. Nothing else needs its ticks.
+//! The ticks of openraft are switched off: they come five times for each heartbeat, and nothing else needs them.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use crate::{machine::Machine, raft::Types, replica::Applier};
 
-/// Sends heartbeats while this node leads. Ends with the library.
+/// Sends heartbeats while this node leads. Returns when openraft shuts down.
 pub(super) async fn run<M: Machine>(raft: Raft<Types, Applier<M>>, heartbeat: Duration) {
     // The library's own pace: it sends a heartbeat at the first tick after the interval.
     let interval = heartbeat + heartbeat / 5;

@@ -19,7 +19,7 @@ use crate::{
 use probes::Probes;
 
 /// The source with the addresses that the members had before this node started.
-pub const REMEMBERED: &str = "remembered";
+pub const STORED_PEERS_SOURCE: &str = "remembered";
 
 /// Maximum number of addresses taken from one source (L1).
 const MAX_SOURCE_ADDRESSES: usize = 4096;
@@ -119,12 +119,12 @@ impl Discovery {
     pub fn is_configured(&self, address: &Address, or_remembered: bool) -> bool {
         self.sources
             .iter()
-            .any(|(source, addresses)| (or_remembered || source != REMEMBERED) && addresses.contains(address))
+            .any(|(source, addresses)| (or_remembered || source != STORED_PEERS_SOURCE) && addresses.contains(address))
     }
 
     /// Whether a configured source has found no address. Its network may be late.
     pub fn has_empty_source(&self) -> bool {
-        self.sources.iter().any(|(source, addresses)| source != REMEMBERED && addresses.is_empty())
+        self.sources.iter().any(|(source, addresses)| source != STORED_PEERS_SOURCE && addresses.is_empty())
     }
 
     /// Sets the members that had these addresses last, before this node started.

@@ -51,7 +51,7 @@ pub async fn run(client: &Client, args: &OnceArgs, claim_path: &str, owner: &str
     let candidate = Candidate { client, args, owner, claim_path, marker_path: format!("{claim_path}{MARKER_SUFFIX}") };
     // An account that may not read must fail before it claims the period.
     let marker = match candidate.read(&candidate.marker_path).await {
-        Err(error) if has_reached_agent(&error) => {
+        Err(error) if was_response_lost(&error) => {
             retry_during_outage(async || candidate.read(&candidate.marker_path).await).await
         }
         marker => marker,
@@ -102,8 +102,9 @@ async fn retry_during_outage<T>(read: impl AsyncFn() -> Result<T, Error>) -> Res
     retry_while(RETRY_INTERVAL, |error| is_no_response(error) && Instant::now() < deadline, read).await
 }
 
-/// Whether a response was lost. A wrong endpoint must fail at once.
-fn has_reached_agent(error: &Error) -> bool {
+/// Whether an attempt reached an agent, but got no response. Only then is the first read retried, so a wrong endpoint
+/// fails at once.
+fn was_response_lost(error: &Error) -> bool {
     let (Error::Unavailable { tried } | Error::Deadline { tried, .. }) = error else { return false };
     tried.iter().any(|attempt| matches!(attempt.cause, Cause::Lost(_) | Cause::Silent(_) | Cause::Ended))
 }
@@ -112,7 +113,7 @@ fn is_outage(error: &Error) -> bool {
     is_no_response(error) || matches!(error.reason(), Some(Reason::SessionLost | Reason::SessionEnded))
 }
 
-/// Whether a call found no agent. The machine that died may have been the leader.
+/// Whether a call has no definite result, as when the leader dies: no agent, a timeout, or an unknown outcome.
 fn is_no_response(error: &Error) -> bool {
     matches!(error, Error::Unavailable { .. } | Error::Deadline { .. })
         || error.reason() == Some(&Reason::OutcomeUnknown)
@@ -135,7 +136,7 @@ impl Candidate<'_> {
         let wait_reason = async { Some("another machine runs it".to_owned()) };
         let (grant, Some(revision)) = held.wait_for(&subject, wait_reason, acquire).await? else {
             return match self.read(self.claim_path).await? {
-                // After a deletion, the new record may be that of a run that has not succeeded.
+                // A claim that was deleted and made again may belong to a run that has not succeeded.
                 Some(claim)
                     if claim.modified_revision >= period.claim.modified_revision
                         && (claim.created_revision == period.claim.created_revision
@@ -162,14 +163,14 @@ impl Candidate<'_> {
             guard::kill_all_except(&unrelated);
             return Err(failure);
         }
-        // The record needs no session. This machine must try for longer than the others wait.
+        // Deleting the marker needs no session. This machine must try for longer than the others wait.
         let deadline = Instant::now() + session.ttl() + 2 * MAX_OUTAGE;
         let finish = async || self.finish(revision, &period.marker.value).await;
         let wait_reason = async { Some("its success is not recorded yet".to_owned()) };
         let can_retry = |error: &Error| Instant::now() < deadline || is_no_response(error) && session.is_live();
-        let mut record = pin!(retry_while(RETRY_INTERVAL, can_retry, finish));
-        match held.wait_for(&subject, wait_reason, &mut record).await {
-            Err(Failure::Interrupted(signal)) => match timeout(RECORD_GRACE, record).await {
+        let mut deletion = pin!(retry_while(RETRY_INTERVAL, can_retry, finish));
+        match held.wait_for(&subject, wait_reason, &mut deletion).await {
+            Err(Failure::Interrupted(signal)) => match timeout(RECORD_GRACE, deletion).await {
                 Ok(Ok(())) => Ok(true),
                 _ => Err(Failure::JobNotRecorded { job: subject, signal }),
             },
@@ -230,7 +231,8 @@ impl Candidate<'_> {
     }
 }
 
-/// Whether the period of a claim is far from its end. A later write to the claim would cancel the next period.
+/// Whether the period of a claim is far from its end. A later write could count as the claim of the next period, and
+/// skip that run.
 fn can_rewrite_claim(claimed_at: SystemTime, now: SystemTime, period: Duration) -> bool {
     let period_index = |time: SystemTime| {
         time.duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos().checked_div(period.as_nanos())

@@ -1,4 +1,4 @@
-//! `AccessService`: the mode, accounts, spaces and keys.
+//! `AccessService`: the enforcement mode, accounts, spaces (protected subtrees of paths) and keys.
 
 mod credentials;
 mod edit;
@@ -31,7 +31,7 @@ use super::shared::{
 };
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
-/// Default length of a trial.
+/// Default length of a trial: the time after which enforcement ends, unless an operator confirms it.
 const DEFAULT_TRIAL: Duration = Duration::from_secs(600);
 /// Maximum characters of an error about rules. Clients limit the size of the trailers that carry it.
 const MAX_ERROR_CHARS: usize = 600;
@@ -225,7 +225,8 @@ impl AccessService for Handlers {
             state.keys.remove(&id);
             Ok(())
         });
-        Ok(Response::new(RevokeAccessKeyResponse { revoked: !result.await?.1.is_empty(), header: caller.header() }))
+        let (_, changes) = result.await?;
+        Ok(Response::new(RevokeAccessKeyResponse { revoked: !changes.is_empty(), header: caller.header() }))
     }
 
     async fn get_access_report(&self, request: Request<GetAccessReportRequest>) -> RpcResult<GetAccessReportResponse> {
