@@ -25,7 +25,7 @@ dev: build ## Starts a cluster of three agents on this machine; ARGS='--nodes 5'
 build: ## Builds the agent and the CLI
 	cargo build --locked -p quorate-agent -p quorate-cli
 
-example-%: build ## Runs tests/examples/NAME: ip-failover or sites-postgres (root)
+example-%: build ## Runs tests/examples/NAME: ip-failover, postgres or sites-postgres (root)
 	@tests/examples/$*/run $(TARGET)/debug $(ARGS)
 
 ##@ Check

@@ -165,7 +165,8 @@ protoc:
 scripts: venv
 	needs python cargo-deny
 	PATH=$(VENV)/bin:$$PATH
-	ruff check --quiet --config sdk-bindings/python/pyproject.toml --ignore T201 tests/machines tests/monitoring tests/pages $(RELEASE)
+	ruff check --quiet --config sdk-bindings/python/pyproject.toml --ignore T201 tests/examples/postgres tests/machines tests/monitoring tests/pages $(RELEASE)
+	(cd tests/examples/postgres && mypy --strict *.py)
 	(cd tests/machines && mypy --strict *.py)
 	(cd tests/monitoring && mypy --strict check *.py)
 	(cd tests/pages && mypy --strict *.py)
@@ -249,12 +250,12 @@ browser: programs build-typescript
 	cd sdk-bindings/typescript && ../../$(WITH_CLUSTER) node build/tests/page/browser.js $(ARGS)
 
 pages: programs buf venv
-	needs root node python go curl jq openssl
+	needs root node python go curl jq openssl redis
 	wants 'the blocks with these programs' haproxy nginx prometheus protoc ruby systemctl || true
 	tests/pages/check $(BIN) $(PAGES)
 
 machines: programs
-	needs root python curl jq openssl systemctl dbus fence-agents resource-agents postgresql
+	needs root python curl jq openssl systemctl dbus fence-agents resource-agents postgresql paf stateful redis mariadb nftables
 	tests/machines/check $(BIN) $(ARGS)
 
 released-api-python: venv

@@ -9,7 +9,7 @@ fail() {
 
 # await COMMAND...: repeats a command until it succeeds.
 await() {
-  local end=$((SECONDS + 90))
+  local end=$((SECONDS + ${AWAIT_SECONDS:-90}))
   until "$@" &>"$R/last"; do
     ((SECONDS < end)) || fail "waited for $*: $(<"$R/last")"
     sleep .2
@@ -50,6 +50,24 @@ power() {
   if [ "$2" = on ]; then await is_on "$1"; else await not is_on "$1"; fi
 }
 
+# own_folder PATH OWNER: gives each machine its own folder at this path, from its next boot on. Others find it in $R/NODE.disk.
+own_folder() {
+  local node
+  for node in n1 n2 n3; do
+    mkdir -p "$R/$node.disk$1" && chown "$2:" "$R/$node.disk$1"
+    echo "$R/$node.disk$1 $1 none bind,X-mount.mkdir" >>"$R/$node.fstab"
+  done
+}
+# Lets the machines find each other by name.
+name_machines() {
+  printf '%s\n' '127.0.0.1 localhost' '10.0.0.1 n1' '10.0.0.2 n2' '10.0.0.3 n3' >"$R/hosts"
+  mount --bind "$R/hosts" /etc/hosts
+}
+# lose NODE: the machine falls silent. Without its cable, its kernel cannot tell others that its processes have ended.
+lose() { cable "$1" down && power "$1" off; }
+# others NODE
+others() { printf '%s\n' n1 n2 n3 | grep -vx "$1"; }
+
 # Starts the first process of a machine. The machine sees a watchdog9 in sysfs, and no real watchdog.
 boot() {
   rm -f "$R/$1.up"
@@ -59,6 +77,7 @@ boot() {
     mkdir -p /sys/class/watchdog/watchdog9; echo $WATCHDOG_SECONDS >/sys/class/watchdog/watchdog9/timeout
     cat /proc/sys/kernel/random/uuid >/run/boot_id; mount --bind /run/boot_id /proc/sys/kernel/random/boot_id
     touch /run/watchdog9; mount --bind $R/$1.watchdog /run/watchdog9
+    [ ! -e $R/$1.fstab ] || mount --all --fstab $R/$1.fstab
     touch $R/$1.up; sleep infinity & wait" &
   await test -e "$R/$1.up"
   pgrep -P $! >"$R/$1.new"

@@ -1,0 +1,11 @@
+# shellcheck shell=bash
+# Quorate with the resource agents pgsqlms and IPaddr2.
+
+set_up() {
+  create_database
+  start_cluster
+  sed "s,/usr/lib/postgresql/15/bin,$BIN," "$EXAMPLE/services.toml" | apply &>"$R/trace"
+}
+
+is_settled() { is '[.recovery.replicas[] | select((.score // 0 | tonumber) > 1)] | length == 3' recovery; }
+switch_over() { q service switchover pg --to "$2" >>"$R/trace"; }

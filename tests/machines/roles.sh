@@ -1,0 +1,104 @@
+# shellcheck shell=bash
+# Promoted roles with unmodified resource agents (P1, P2, P6). tests/examples/postgres has more faults.
+
+# promoted_on SERVICE PATTERN: succeeds if three replicas run, or $REPLICAS, and one is promoted on such a node.
+promoted_on() {
+  is "[.recovery.replicas[] | select(.service == \"$1\")] | length == ${REPLICAS:-3} and
+    (map(select(.promoted).node_name) | length == 1 and (.[0] | test(\"$2\")))" recovery
+}
+
+# has_roles PRIMARY REPLICA...: asks the resources, through the functions $KIND_is_primary and $KIND_follows.
+has_roles() {
+  local node
+  REPLICAS=$# AT=$1 promoted_on db "$1" && "${KIND}_is_primary" "$1" || return
+  for node in "${@:2}"; do "${KIND}_follows" "$node" "$1" || return; done
+}
+
+# changes_roles KIND KEYS: takes the service db through a switchover, a failover and the return of the lost machine.
+# Each primary writes its number with $KIND_write, and all replicas must have all numbers at the end.
+changes_roles() {
+  local node
+  KIND=$1
+  name_machines
+  start_cluster
+  apply <<<"[services.db]
+    placement.instances = 3
+    health.interval = '2s'
+    promoted = { preferred = ['n1'] }
+    $2"
+  writes_on n1 1
+
+  q service switchover db --to n3
+  writes_on n3 2
+
+  exits 0 . q service switchover db --to n2 --dry-run
+  lose n3
+  REPLICAS=2 await promoted_on db 'n[12]'
+  node=$(q -o json recovery | jq -r '.recovery.replicas[] | select(.promoted).node_name')
+  await has_roles "$node" "$(others n3 | grep -v "$node")"
+  "${KIND}_write" "$node" 3
+
+  cable n3 up
+  power n3 on
+  writes_on "$node" 4
+}
+
+# writes_on NODE NUMBER: waits until this node is the primary of both others, and until all have the numbers up to this one.
+writes_on() {
+  local node replicas
+  mapfile -t replicas < <(others "$1")
+  await has_roles "$1" "${replicas[@]}"
+  "${KIND}_write" "$1" "$2"
+  for node in n1 n2 n3; do await "${KIND}_has" $node "$2"; done
+}
+
+stateful_is_primary() { on "$1" grep -x Promoted /run/Stateful-db.state; }
+stateful_follows() { on "$1" grep -x Unpromoted /run/Stateful-db.state; }
+stateful_write() { :; }
+stateful_has() { :; }
+test_stateful_changes_roles() {
+  ln -s /usr/lib/ocf/resource.d/pacemaker "$R/ocf/resource.d"
+  changes_roles stateful "ocf.agent = 'pacemaker:Stateful'"
+  on n3 sh -c 'echo Promoted >/run/Stateful-db.state'
+  await stateful_follows n3
+}
+
+redis_is_primary() { says '^master' on "$1" redis-cli role; }
+redis_follows() { says "^slave,$2,6379,connected" on "$1" sh -c 'redis-cli role | paste -sd,'; }
+redis_write() { says '^1$' on "$1" redis-cli sadd numbers "$2"; }
+redis_has() { says "^$2$" on "$1" redis-cli scard numbers; }
+test_redis_changes_roles() {
+  own_folder /var/lib/redis redis
+  printf '%s\n' 'dir /var/lib/redis' 'protected-mode no' 'repl-diskless-sync-delay 0' >"$R/redis.conf"
+  changes_roles redis "ocf = { agent = 'heartbeat:redis', parameters.config = '$R/redis.conf' }"
+}
+
+mariadb() { on "$1" mysql --no-defaults -S /run/mysqld/mysqld.sock -e "$2"; }
+mariadb_is_primary() { says '^0$' mariadb "$1" 'select @@read_only'; }
+mariadb_follows() {
+  says '^1$' mariadb "$1" 'select @@read_only' && says "Waiting for master to send event\s$2\s" mariadb "$1" 'show slave status'
+}
+mariadb_write() { mariadb "$1" "create table if not exists test.numbers (n int); insert into test.numbers values ($2)"; }
+mariadb_has() { says "^$2$" mariadb "$1" 'select count(*) from test.numbers'; }
+test_mariadb_changes_roles() {
+  local node
+  own_folder /var/lib/mysql mysql
+  own_folder /var/log/mysql mysql
+  printf '%s\n' '[mysqld]' innodb_log_file_size=8M >"$R/small.cnf"
+  printf '%s\n' 'flush privileges;' "grant all on *.* to repl@"{"'%'",localhost}" identified by 'secret';" >"$R/users.sql"
+  mariadb-install-db --defaults-file="$R/small.cnf" --user=mysql --datadir="$R/mysql" --skip-name-resolve \
+    --extra-file="$R/users.sql" >>"$R/trace"
+  for node in n1 n2 n3; do
+    cp -a "$R/mysql/." "$R/$node.disk/var/lib/mysql"
+    printf '%s\n' "server_id=${node#n}" log_bin read_only skip_name_resolve | cat "$R/small.cnf" - >"$R/$node.disk/var/lib/mysql/node.cnf"
+  done
+  changes_roles mariadb "ocf.agent = 'heartbeat:mysql'
+    ocf.parameters = { config = '/var/lib/mysql/node.cnf', replication_user = 'repl', replication_passwd = 'secret' }"
+}
+
+# shellcheck source=/dev/null
+test_postgres_keeps_confirmed_rows() {
+  export EXAMPLE=$HERE/../examples/postgres
+  for file in "$EXAMPLE"/{database,steps,quorate}.sh; do source "$file"; done
+  run_steps switchover lagging_replica
+}
