@@ -18,6 +18,7 @@ use quorate_proto::v1::membership_service_client::MembershipServiceClient;
 use quorate_proto::v1::name_service_client::NameServiceClient;
 use quorate_proto::v1::quorum_service_client::QuorumServiceClient;
 use quorate_proto::v1::recovery_service_client::RecoveryServiceClient;
+use quorate_proto::v1::role_service_client::RoleServiceClient;
 use quorate_proto::v1::session_service_client::SessionServiceClient;
 use quorate_proto::v1::value_service_client::ValueServiceClient;
 use quorate_proto::v1::{StreamCallsRequest, StreamCallsResponse};
@@ -128,6 +129,9 @@ stubs! {
     /// Returns the stub of `FencingService`.
     #[must_use]
     fencing: FencingServiceClient;
+    /// Returns the stub of `RoleService`.
+    #[must_use]
+    roles: RoleServiceClient;
     /// The stub of the barrier service.
     barriers: BarrierServiceClient;
     /// The stub of the election service.

@@ -53,6 +53,7 @@ mod reason;
 mod recovery;
 mod request;
 mod retry;
+mod role;
 mod rotation;
 mod session;
 mod staleness;

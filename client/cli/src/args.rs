@@ -5,6 +5,8 @@ mod admission;
 mod coordination;
 mod examples;
 mod fencing;
+mod import;
+mod roles;
 mod services;
 #[cfg(test)]
 mod tests;
@@ -40,6 +42,9 @@ use self::examples::{
 };
 use self::fencing::FENCE_EXAMPLES;
 pub use self::fencing::FenceAction;
+pub use self::import::ImportArgs;
+use self::roles::ATTRIBUTE_EXAMPLES;
+pub use self::roles::{AttributeAction, AttributeKeyArgs, SwitchoverArgs};
 pub use self::services::{
     ApplyArgs, DisableArgs, DrainArgs, InstanceName, LogsArgs, MaintenanceAction, MoveArgs, RecoveryAction,
     RecoveryArgs, RecoveryWaitArgs, RemoveArgs, ScopeArgs, ServiceAction, ServiceNamesArgs, ShowArgs, UndrainArgs,
@@ -269,6 +274,9 @@ pub enum Command {
     /// Define, list and test fence devices, or confirm that a lost node is off
     #[command(subcommand, after_help = FENCE_EXAMPLES)]
     Fence(FenceAction),
+    /// List, set or delete the attributes that resource agents share, such as their scores
+    #[command(subcommand, after_help = ATTRIBUTE_EXAMPLES)]
+    Attribute(AttributeAction),
     /// Stop all services in order, and then all agents
     #[command(after_help = SHUTDOWN_EXAMPLES)]
     Shutdown {
@@ -288,6 +296,9 @@ pub enum Command {
     /// Lift an eviction
     #[command(after_help = "Examples:\n  quorate readmit n3")]
     Readmit(ReadmitArgs),
+    /// Convert the configuration of Corosync and Pacemaker to files for Quorate, with a report
+    #[command(after_help = import::IMPORT_EXAMPLES)]
+    Import(ImportArgs),
     /// Print a shell completion script
     #[command(after_help = "Examples:\n  quorate completions bash > /etc/bash_completion.d/quorate")]
     Completions(CompletionsArgs),

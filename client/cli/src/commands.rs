@@ -3,6 +3,7 @@
 mod access;
 mod admission;
 mod agent;
+mod attributes;
 mod backup;
 mod barrier;
 mod certificate;
@@ -17,6 +18,7 @@ mod force;
 mod free;
 mod held_session;
 mod history;
+mod import;
 mod links;
 mod lock;
 mod logs;
@@ -38,6 +40,7 @@ mod settings;
 mod shutdown;
 mod sites;
 mod status;
+mod switchover;
 mod top;
 mod upgrade;
 mod values;
@@ -56,6 +59,7 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
     match &cli.command {
         Command::Completions(args) => return completions::run(args.shell),
         Command::Man(args) => return man::run(args.all.as_deref()),
+        Command::Import(args) => return import::run(Output::new(cli.global.output, cli.global.color), args),
         Command::Backup(args) if args.verify => {
             return backup::verify(Output::new(cli.global.output, cli.global.color), &args.file);
         }
@@ -127,12 +131,13 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
         Command::Undrain(args) => recovery::undrain(app, args).await,
         Command::Maintenance(action) => maintenance::run(app, action).await,
         Command::Fence(action) => fence::run(app, action).await,
+        Command::Attribute(action) => attributes::run(app, action).await,
         Command::Shutdown { yes } => shutdown::run(app, yes, cli.global).await,
         Command::Agent(args) => agent::run(app, args).await,
         Command::Leave(args) => membership::leave(app, args).await,
         Command::Evict(args) => membership::evict(app, args).await,
         Command::Readmit(args) => membership::readmit(app, args).await,
-        Command::Completions(_) | Command::Man(_) => Ok(()),
+        Command::Completions(_) | Command::Man(_) | Command::Import(_) => Ok(()),
     }
 }
 

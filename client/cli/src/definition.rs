@@ -154,6 +154,21 @@ fencing = "required"
 fence_on_stop_failure = true
 probe = false
 monitor_timeout = "9s"
+pacemaker_commands = true
+
+[services.web.promoted]
+count = 2
+preferred = ["n2"]
+min_ready = 2
+promote_timeout = "40s"
+demote_timeout = "50s"
+promote = ["/bin/up"]
+demote = ["/bin/down"]
+score = ["/bin/score"]
+follow = ["/bin/follow"]
+is_promoted = ["/bin/is-up"]
+interval = "4s"
+pre_start = ["/bin/rewind"]
 "#;
 
     fn full() -> v1::Service {
@@ -219,12 +234,34 @@ monitor_timeout = "9s"
             fence_on_stop_failure: true,
             probe: Some(false),
             monitor_timeout: span(second * 9),
+            pacemaker_commands: true,
+            promoted: Some(v1::Promotion {
+                count: 2,
+                preferred: texts(&["n2"]),
+                min_ready: 2,
+                promote_timeout: span(second * 40),
+                demote_timeout: span(second * 50),
+                promote: texts(&["/bin/up"]),
+                demote: texts(&["/bin/down"]),
+                score: texts(&["/bin/score"]),
+                follow: texts(&["/bin/follow"]),
+                is_promoted: texts(&["/bin/is-up"]),
+                interval: span(second * 4),
+                pre_start: texts(&["/bin/rewind"]),
+            }),
         }
     }
 
     #[test]
     fn every_toml_key_sets_its_field() {
         assert_eq!(read(FULL), full());
+    }
+
+    #[test]
+    fn promoted_has_a_short_form() {
+        let with = |value: &str| read(&format!("[services.db]\nocf.agent = \"a:b\"\npromoted = {value}\n"));
+        assert_eq!((with("true"), with("false").promoted), (with("{}"), None));
+        assert!(round_trip(&with("{}")).contains("promoted = true"));
     }
 
     #[test]

@@ -19,7 +19,7 @@ use std::cmp::Reverse;
 use quorate::{Error, v1};
 
 use self::agent::agent_views;
-use crate::service_status::Services;
+use crate::service_status::{RoleStatus, Services};
 
 /// The responses of all endpoints. At least one endpoint answered.
 pub struct Health {
@@ -75,6 +75,11 @@ impl Health {
     /// Returns the nodes that operators have drained.
     pub fn drained(&self) -> &[v1::DrainedNode] {
         self.services.as_ref().map_or(&[], |services| &services.defined.drained)
+    }
+
+    /// Returns the promoted roles.
+    pub fn roles(&self) -> Vec<RoleStatus<'_>> {
+        self.services.as_ref().map(Services::roles).unwrap_or_default()
     }
 
     /// Returns the scopes that are in maintenance.

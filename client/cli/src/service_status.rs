@@ -1,11 +1,14 @@
 //! The status of each service, and why a service does not run: computed from the definitions and the state of recovery.
 
+mod role;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
 
 use quorate::v1::{self, InstanceState, RecoveryStage, ServiceIntent, placement::Count};
 use serde::Serialize;
 
+pub use self::role::{RoleStatus, is_role, role_name, role_token, without_role};
 use crate::formatting::{enum_name, escape, times};
 
 /// All services as defined, and the state of recovery.
@@ -19,6 +22,12 @@ impl Services {
     /// Returns the status of each service.
     pub fn statuses(&self) -> Vec<ServiceStatus<'_>> {
         self.defined.services.iter().map(|defined| ServiceStatus::new(defined, &self.recovery)).collect()
+    }
+
+    /// Returns the status of each promoted role.
+    pub fn roles(&self) -> Vec<RoleStatus<'_>> {
+        let services = self.defined.services.iter().filter_map(|defined| defined.service.as_ref());
+        services.filter_map(|service| RoleStatus::new(service, &self.recovery)).collect()
     }
 }
 
@@ -41,6 +50,8 @@ pub struct ServiceStatus<'a> {
     pub other_failed_stops: Vec<&'a v1::ServiceInstance>,
     /// The rolling change of the service.
     pub rollout: Option<&'a v1::Rollout>,
+    /// The promoted role of the service.
+    pub role: Option<RoleStatus<'a>>,
     /// Whether the service does not run here because another site, or no site, has its ticket.
     pub is_standby: bool,
     /// Number of instances that should run.
@@ -74,7 +85,8 @@ impl<'a> ServiceStatus<'a> {
             unfenced: lost
                 .filter(|node| node.instances.iter().any(|entry| entry.split('/').next() == Some(name)))
                 .collect(),
-            failed_stops: recovery.failed_stops.iter().filter(|entry| entry.service == name).collect(),
+            failed_stops: recovery.failed_stops.iter().filter(|entry| without_role(&entry.service) == name).collect(),
+            role: defined.service.as_ref().and_then(|service| RoleStatus::new(service, recovery)),
             rollout: recovery.rollouts.iter().find(|entry| entry.service == name),
             defined,
             is_standby,
@@ -97,8 +109,18 @@ impl<'a> ServiceStatus<'a> {
         name_of(self.defined)
     }
 
-    /// Whether all wanted instances run.
+    /// Whether all wanted instances run, and enough of them are promoted.
     pub fn is_running(&self) -> bool {
+        self.has_all_instances() && self.role.as_ref().is_none_or(RoleStatus::is_complete)
+    }
+
+    /// Returns the nodes whose instances are promoted.
+    pub fn promoted_nodes(&self) -> Vec<&'a str> {
+        self.role.as_ref().map(RoleStatus::promoted_nodes).unwrap_or_default()
+    }
+
+    /// Whether all wanted instances run.
+    pub fn has_all_instances(&self) -> bool {
         let current = self.instances.iter().filter(|instance| self.is_ready(instance)).count();
         self.wanted > 0 && current >= self.wanted && self.unplaced.is_empty() && self.blocked_by.is_empty()
     }
@@ -126,6 +148,8 @@ impl<'a> ServiceStatus<'a> {
             _ if !self.blocked_by.is_empty() => "blocked",
             _ if self.rollout.is_some_and(|entry| entry.halted) => "degraded",
             _ if self.is_running() => "ready",
+            _ if self.has_all_instances() && self.role.as_ref().is_some_and(RoleStatus::has_problem) => "degraded",
+            _ if self.has_all_instances() => "starting",
             _ if any(&[InstanceState::Frozen]) => "frozen",
             _ if self.instances.iter().any(|entry| self.is_degraded_ticket(entry)) => "degraded",
             _ if self.ready > 0 && (!self.unplaced.is_empty() || has_failure) => "degraded",
@@ -142,12 +166,13 @@ impl<'a> ServiceStatus<'a> {
             return self.blocked_by.clone();
         }
         let required = self.defined.service.iter().flat_map(|service| &service.requires);
-        let other = |name: &String| services.iter().find(|defined| name_of(defined) == *name);
-        required
-            .filter_map(other)
-            .filter(|defined| !ServiceStatus::new(defined, recovery).is_running())
-            .map(name_of)
-            .collect()
+        let is_missing = |name: &&str| {
+            let other = services.iter().find(|defined| name_of(defined) == without_role(name));
+            other.map(|defined| ServiceStatus::new(defined, recovery)).is_some_and(|other| {
+                if is_role(name) { other.promoted_nodes().is_empty() } else { !other.has_all_instances() }
+            })
+        };
+        required.map(String::as_str).filter(is_missing).collect()
     }
 
     /// Returns whether an instance is a ticket whose services do not work in its site. Only then does a starting ticket
@@ -184,7 +209,11 @@ pub fn has_unrecorded_end(recovery: &v1::Recovery) -> bool {
 pub fn group_chain<'a>(services: impl IntoIterator<Item = &'a v1::Service>) -> impl Fn(&'a str) -> Vec<&'a str> {
     let link = |service: &'a v1::Service| Some((service.name.as_str(), service.placement.as_ref()?.with.as_str()));
     let with: BTreeMap<_, _> = services.into_iter().filter_map(link).filter(|(_, to)| !to.is_empty()).collect();
-    move |name| successors(Some(name), |name| with.get(name).copied()).take(with.len() + 1).collect()
+    move |name| {
+        // A role runs with its service.
+        let next = |name: &&'a str| if is_role(name) { Some(without_role(name)) } else { with.get(name).copied() };
+        successors(Some(name), next).take(2 * (with.len() + 1)).collect()
+    }
 }
 
 /// Returns a function that finds the first service of a service's group.
@@ -310,15 +339,15 @@ fn add_causes<'a>(
     }
     let missing = status.missing_requirements(services, recovery);
     for required in &missing {
-        let other =
-            services.iter().find(|entry| name_of(entry) == *required).map(|entry| ServiceStatus::new(entry, recovery));
+        let other = services.iter().find(|entry| name_of(entry) == without_role(required));
+        let other = other.map(|entry| ServiceStatus::new(entry, recovery));
         let state = if other.as_ref().is_some_and(|other| !other.unfenced.is_empty()) {
             "runs on no member"
         } else {
             "does not run"
         };
         diagnosis.causes.push(cause("blocked", format!("{name} requires {required}, which {state}")));
-        if let Some(other) = other.filter(|_| seen.insert(required)) {
+        if let Some(other) = other.filter(|other| seen.insert(other.name())) {
             add_causes(&other, services, recovery, seen, diagnosis);
         }
     }
@@ -335,6 +364,9 @@ fn add_causes<'a>(
     for node in status.unfenced.iter().filter(|_| !is_manual) {
         diagnosis.causes.push(cause("unfenced", format!("{} is not fenced yet: {}", node.node_name, node.reason)));
         diagnosis.advice.push("quorate fence list".to_owned());
+    }
+    if let Some(role) = status.role.as_ref().filter(|_| status.ready > 0) {
+        role.add_causes(diagnosis);
     }
     diagnosis.causes.extend(status.rollout.map(|entry| cause("rollout", describe_rollout(entry))));
     if status.rollout.is_some_and(|entry| entry.halted)

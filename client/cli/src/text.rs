@@ -13,6 +13,7 @@ pub mod members;
 pub mod nodes;
 pub mod quorum;
 pub mod recovery;
+pub mod roles;
 pub mod services;
 pub mod sites;
 pub mod status;

@@ -6,7 +6,7 @@ use quorate::v1;
 use serde::Serialize;
 
 use crate::args::UpgradeArgs;
-use crate::service_status::first_in_group;
+use crate::service_status::{first_in_group, is_role, without_role};
 
 /// The plan of an upgrade.
 #[derive(Debug, Serialize)]
@@ -91,7 +91,7 @@ impl UpgradeStep {
                 pending.extend(
                     running
                         .iter()
-                        .filter(|service| service.requires.contains(&name))
+                        .filter(|service| service.requires.iter().any(|required| without_role(required) == name))
                         .map(|service| service.name.clone()),
                 );
             }
@@ -129,7 +129,9 @@ impl PlanInputs<'_> {
         let runs_here = |instance: &&v1::ServiceInstance| {
             restarts && instance.node_name == program.node_name && instance.state() == v1::InstanceState::Ready
         };
-        let services = self.instances.iter().filter(runs_here).map(|instance| instance.service.clone());
+        // A role shares the fate of its service.
+        let instances = self.instances.iter().filter(runs_here).filter(|instance| !is_role(&instance.service));
+        let services = instances.map(|instance| instance.service.clone());
         let (moved_services, kept_services) = services.partition(|name| with_ticket.contains(name));
         let non_empty = |text: &String| (!text.is_empty()).then(|| text.clone());
         UpgradeStep {
@@ -158,7 +160,7 @@ mod tests {
             requires: requires.iter().map(ToString::to_string).collect(),
             ..<_>::default()
         };
-        let running = [("store", "", &[][..]), ("db", "store", &[]), ("free", "", &[]), ("web", "", &["db"])];
+        let running = [("store", "", &[][..]), ("db", "store", &[]), ("free", "", &[]), ("web", "", &["db:promoted"])];
         let running = running.map(|(name, with, requires)| service(name, with, requires));
         let inputs = PlanInputs { programs: <_>::default(), voters: &[], defined: &[], instances: &[] };
         let mut step = inputs.step(&v1::NodeProgram::default(), true);

@@ -7,6 +7,9 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use quorate::v1::ServiceInstance;
 
+use super::roles::{SWITCHOVER_EXAMPLES, SwitchoverArgs};
+use crate::service_status::without_role;
+
 pub const SERVICE_EXAMPLES: &str = "\
 Examples:
   quorate service apply services.toml
@@ -24,6 +27,11 @@ are texts as in \"500ms\" or \"10s\".
   requires = [\"db\"]                             # after, level
   placement = { instances = 2, spread = \"rack\" } # every_member, selector, preferred, with, apart,
                                                 # network, failback
+  promoted = { count = 1 }                      # others name the role \"web:promoted\"; preferred,
+                                                # min_ready, promote, demote, score, follow,
+                                                # is_promoted, interval, pre_start,
+                                                # promote_timeout, demote_timeout
+  pacemaker_commands = true                     # crm_attribute and others, for resource agents
   without_quorum = \"stop\"                       # freeze, carry-on; grace, loss_timeout
   failover = \"auto\"                             # manual
   fencing = \"required\"                          # none; fence_on_stop_failure, probe
@@ -177,6 +185,9 @@ pub enum ServiceAction {
     /// Move an instance to another node, where it stays
     #[command(after_help = "Examples:\n  quorate service move db n2\n  quorate service move web/1 n3 --wait")]
     Move(MoveArgs),
+    /// Move the promoted role of a service to another instance
+    #[command(after_help = SWITCHOVER_EXAMPLES)]
+    Switchover(SwitchoverArgs),
     /// Remove services: shows the plan, asks, and stops them
     #[command(after_help = "Examples:\n  quorate service remove web\n  quorate service remove web db --yes")]
     Remove(RemoveArgs),
@@ -411,7 +422,8 @@ impl ScopeArgs {
     /// Whether the scope includes an instance.
     pub fn includes(&self, instance: &ServiceInstance) -> bool {
         let is_match = |filter: &str, actual: &str| filter.is_empty() || filter == actual;
-        is_match(&self.node, &instance.node_name) && is_match(&self.service, &instance.service)
+        is_match(&self.node, &instance.node_name)
+            && (is_match(&self.service, &instance.service) || self.service == without_role(&instance.service))
     }
 }
 

@@ -39,7 +39,8 @@ fn every_command_has_help_with_an_example() {
     for expected in ["Exit codes:", "QUORATE_ENDPOINTS", "--color", "127.0.0.1:7403", "NO_COLOR"] {
         assert!(help.contains(expected), "{expected} is missing in:\n{help}");
     }
-    let nested = ["service", "recovery"].map(|name| command.find_subcommand(name).unwrap().get_subcommands());
+    let nested =
+        ["service", "recovery", "attribute"].map(|name| command.find_subcommand(name).unwrap().get_subcommands());
     for sub in command.get_subcommands().chain(nested.into_iter().flatten()) {
         let help = sub.clone().render_long_help().to_string();
         assert!(help.contains("Examples:\n  quorate"), "no example in:\n{help}");

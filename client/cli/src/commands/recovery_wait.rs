@@ -9,8 +9,7 @@ use futures_util::StreamExt;
 use quorate::v1::{self, RecoveryStage, watch_recovery_response::Message};
 use tokio::time::{Instant, timeout, timeout_at};
 
-use self::goal::ready_services;
-pub use self::goal::{RecoveryGoal, ServiceSet};
+pub use self::goal::{RecoveryGoal, ServiceSet, ready_services};
 use crate::app::App;
 use crate::args::RecoveryWaitArgs;
 use crate::failure::Failure;
@@ -22,6 +21,9 @@ use crate::text::services::scope;
 /// Time for which instances must keep their state to count as stable. Many programs are ready for a moment and then
 /// exit.
 const STABLE_TIME: Duration = Duration::from_secs(1);
+
+/// Time after which a promotion that has not begun counts as failed. It spans a few `monitor` actions of a resource agent.
+const PROMOTION_TIME: Duration = Duration::from_secs(30);
 
 /// Interval between progress lines while nothing changes.
 const REMINDER_INTERVAL: Duration = Duration::from_secs(10);
@@ -146,23 +148,39 @@ async fn watch(app: &App, goal: &RecoveryGoal<'_>, last: &mut Option<v1::Recover
         let Some(response) = response else { break };
         match response?.message {
             Some(Message::Recovery(recovery)) => {
-                text::changes(last.as_ref(), &recovery).iter().for_each(|line| print_progress(app, line));
+                let changes = text::changes(last.as_ref(), &recovery);
+                changes.iter().for_each(|line| print_progress(app, line));
+                // Scores change with each write to a database, which is no progress.
+                if !changes.is_empty() || recovery.replicas.is_empty() {
+                    remind_at = Instant::now() + REMINDER_INTERVAL;
+                }
+                if let Some(outcome) = goal.lost_switchover(&recovery) {
+                    return Err(Failure::NotRecovered(outcome));
+                }
                 if let Some(halt) = goal.stall_reason(&recovery) {
                     return Err(Failure::ServiceDown(halt));
                 }
                 let states = goal.decided(&recovery).filter(|_| goal.is_reached(&recovery));
+                let promotion = goal.expected_promotion(&recovery);
+                let is_new = promotion != last.as_ref().and_then(|last| goal.expected_promotion(last));
                 stable_at = match states {
                     None => None,
                     Some(_) if matches!(goal.up, ServiceSet::Empty) && !goal.has_missing_service(&recovery) => {
                         return Ok(recovery);
                     }
-                    some if stable_at.is_some() && some == last.as_ref().and_then(|last| goal.decided(last)) => {
+                    some if stable_at.is_some()
+                        && !is_new
+                        && some == last.as_ref().and_then(|last| goal.decided(last)) =>
+                    {
                         stable_at
+                    }
+                    Some(_) if let Some(promotion) = promotion => {
+                        print_progress(app, &format!("waiting for {promotion}"));
+                        Some(Instant::now() + PROMOTION_TIME)
                     }
                     Some(_) => Some(Instant::now() + STABLE_TIME),
                 };
                 *last = Some(recovery);
-                remind_at = Instant::now() + REMINDER_INTERVAL;
             }
             Some(Message::NoRecovery(_)) => {
                 print_progress(app, NO_LEADER);

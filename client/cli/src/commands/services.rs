@@ -8,7 +8,7 @@ use quorate::{Error, Reason};
 use super::recovery_wait::{
     RecoveryGoal, ServiceSet, await_recovery, check_running, check_still_running, ready_before_change,
 };
-use super::{fence, logs};
+use super::{fence, logs, switchover};
 use crate::app::App;
 use crate::args::{
     ApplyArgs, DisableArgs, InstanceName, MoveArgs, RecoveryWaitArgs, RemoveArgs, ServiceAction, ServiceNamesArgs,
@@ -21,15 +21,15 @@ use crate::formatting::{escape, escape_lines, plural};
 use crate::hints::{qualified, qualify};
 use crate::json::{self, Decision};
 use crate::output::Paint;
-use crate::service_status::{ServiceStatus, Services, diagnose as explain};
+use crate::service_status::{ServiceStatus, Services, diagnose as explain, is_role, without_role};
 use crate::text::services::{self as text, Fields};
 
 pub async fn run(app: App, action: ServiceAction) -> Result<(), Failure> {
     match action {
         ServiceAction::Apply(args) => apply(app, args).await,
         ServiceAction::List => list(app).await,
-        ServiceAction::Show(args) => show(app, args).await,
-        ServiceAction::Why { name } => explain_service(app, &name).await,
+        ServiceAction::Show(args) => show(app, ShowArgs { name: without_role(&args.name).to_owned(), ..args }).await,
+        ServiceAction::Why { name } => explain_service(app, without_role(&name)).await,
         ServiceAction::Logs(args) => logs::run(app, args).await,
         ServiceAction::Agents { name } => agents(app, &name).await,
         ServiceAction::Start(args) => control(app, ControlAction::Start, args).await,
@@ -39,6 +39,7 @@ pub async fn run(app: App, action: ServiceAction) -> Result<(), Failure> {
         ServiceAction::Enable(args) => control(app, ControlAction::Enable, args).await,
         ServiceAction::Disable(args) => disable(app, args).await,
         ServiceAction::Move(args) => move_instance(app, args).await,
+        ServiceAction::Switchover(args) => switchover::run(app, args).await,
         ServiceAction::Remove(args) => remove(app, args).await,
     }
 }
@@ -350,7 +351,7 @@ async fn roll_back(app: &App, names: &[String]) -> Result<v1::ControlServiceResp
     Ok(response)
 }
 
-fn recovery_hint(recovery: Option<&v1::Recovery>) -> &'static str {
+pub(super) fn recovery_hint(recovery: Option<&v1::Recovery>) -> &'static str {
     if recovery.is_some_and(|recovery| recovery.unplaced.is_empty()) {
         "; recovery is complete"
     } else {
@@ -369,6 +370,10 @@ async fn disable(mut app: App, args: DisableArgs) -> Result<(), Failure> {
 
 async fn move_instance(mut app: App, args: MoveArgs) -> Result<(), Failure> {
     let InstanceName { service, index } = args.instance;
+    if is_role(&service) {
+        let command = format!("quorate service switchover {} --to {}", without_role(&service), args.node);
+        return Err(Failure::Usage(format!("{service} is a role: move it with `{command}`")));
+    }
     let index = match index {
         Some(index) => index,
         None => only_instance(&app, &service).await?,

@@ -95,7 +95,7 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 
 table! {
     /// A service, without its name.
-    struct Definition => Service + [name, kind, placement, readiness, health, restart, log] {
+    struct Definition => Service + [name, kind, placement, readiness, health, restart, log, promoted] {
         description: String => description,
         /// Short for `program.command`, or for `task.command` with `task = true`.
         command: Option<Vec<String>>,
@@ -122,6 +122,7 @@ table! {
         monitor_timeout: Option<Span> => monitor_timeout,
         outlive_agent: Option<Span> => outlive_agent,
         ticket: String => ticket,
+        pacemaker_commands: bool => pacemaker_commands,
         systemd: Option<TextOr<Systemd>>,
         readiness: Option<TextOr<Readiness>>,
         environment: BTreeMap<String, String>,
@@ -130,6 +131,8 @@ table! {
         ocf: Option<Ocf>,
         site_group: Option<SiteGroup>,
         placement: Option<Placement>,
+        /// `true` is short for a table without keys.
+        promoted: Option<FlagOr<Promotion>>,
         health: Option<Health>,
         restart: Option<Restart>,
         log: Option<Log>,
@@ -192,6 +195,24 @@ table! {
         with: String => with,
         apart: Vec<String> => apart,
         selector: BTreeMap<String, String> => selector,
+    }
+}
+
+table! {
+    /// The promoted role of a service.
+    struct Promotion => Promotion + [] {
+        count: u32 => count,
+        preferred: Vec<String> => preferred,
+        min_ready: u32 => min_ready,
+        promote_timeout: Option<Span> => promote_timeout,
+        demote_timeout: Option<Span> => demote_timeout,
+        promote: Vec<String> => promote,
+        demote: Vec<String> => demote,
+        score: Vec<String> => score,
+        follow: Vec<String> => follow,
+        is_promoted: Vec<String> => is_promoted,
+        interval: Option<Span> => interval,
+        pre_start: Vec<String> => pre_start,
     }
 }
 

@@ -2,7 +2,9 @@
 
 use quorate::v1::{self, check, placement, readiness, service::Kind};
 
-use super::form::{Definition, Grpc, Health, Log, Ocf, Placement, Program, Readiness, Restart, SiteGroup, Systemd};
+use super::form::{
+    Definition, Grpc, Health, Log, Ocf, Placement, Program, Promotion, Readiness, Restart, SiteGroup, Systemd,
+};
 use super::table::{Convert, span, unknown_value};
 use super::value::{Bytes, FlagOr, FlagOrSpan, Span, TextOr};
 
@@ -22,6 +24,11 @@ pub(super) fn service(name: &str, mut from: Definition) -> Result<v1::Service, C
         health: from.health.take().map(|from| health(from, &kind)).transpose()?,
         kind: Some(kind),
         placement: from.placement.take().map(placement).transpose()?,
+        promoted: match from.promoted.take() {
+            None | Some(FlagOr::Flag(false)) => None,
+            Some(FlagOr::Flag(true)) => Some(v1::Promotion::default()),
+            Some(FlagOr::Table(from)) => Some(from.into_message(<_>::default())?),
+        },
         readiness: from.readiness.take().map(|TextOr(from)| readiness(from)).transpose()?,
         restart: from.restart.take().map(|from| from.into_message(<_>::default())).transpose()?,
         log: from
@@ -160,6 +167,7 @@ fn check(
 pub(super) fn definition(from: &v1::Service) -> Result<Definition, ConversionError> {
     let mut to = Definition {
         placement: from.placement.as_ref().map(placement_table).transpose()?,
+        promoted: from.promoted.as_ref().map(promotion_table).transpose()?,
         readiness: from.readiness.as_ref().map(|from| readiness_table(from).map(TextOr)).transpose()?,
         health: from.health.as_ref().map(health_table).transpose()?,
         restart: from.restart.as_ref().map(Restart::from_message).transpose()?,
@@ -194,6 +202,11 @@ fn placement_table(from: &v1::Placement) -> Result<Placement, ConversionError> {
         Some(placement::Count::EveryMember(v1::EveryMember {})) => (None, true),
     };
     Ok(Placement { instances, every_member, ..Placement::from_message(from)? })
+}
+
+fn promotion_table(from: &v1::Promotion) -> Result<FlagOr<Promotion>, ConversionError> {
+    let table = Promotion::from_message(from)?;
+    Ok(if table == Promotion::default() { FlagOr::Flag(true) } else { FlagOr::Table(table) })
 }
 
 fn readiness_table(from: &v1::Readiness) -> Result<Readiness, ConversionError> {

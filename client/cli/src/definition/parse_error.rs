@@ -31,7 +31,8 @@ fn key_before(text: &str) -> Option<&str> {
 
 /// Replaces serde's names of types with those of TOML.
 fn with_example(key: &str, message: &str) -> String {
-    let list = if key == "command" { r#"["program", "argument"]"# } else { r#"["a", "b"]"# };
+    let is_command = matches!(key, "command" | "promote" | "demote" | "score" | "follow" | "is_promoted" | "pre_start");
+    let list = if is_command { r#"["program", "argument"]"# } else { r#"["a", "b"]"# };
     if let Some(start) = message.strip_suffix("a sequence") {
         format!("{start}a list, as in {key} = {list}")
     } else if let Some(start) = message.strip_suffix("a map") {

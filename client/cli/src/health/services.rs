@@ -19,6 +19,7 @@ pub fn down_services(endpoint: &str, defined: &[v1::DefinedService], recovery: &
         .filter(|entry| {
             matches!(entry.state(), "failed" | "degraded" | "unplaced")
                 || entry.instances.iter().copied().any(awaits_operator)
+                || entry.role.iter().flat_map(|role| &role.instances).copied().any(awaits_operator)
                 || matches!(entry.state(), "starting" | "waiting")
                     && entry.instances.iter().any(|entry| entry.tries > 0)
         })

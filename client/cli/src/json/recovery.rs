@@ -9,7 +9,9 @@ use super::common::{Header, list, non_empty};
 use super::coordination::Token;
 use super::fencing::NodeFencing;
 use super::object::objects;
+use super::roles::Replica;
 use crate::formatting::{enum_name, seconds};
+use crate::service_status::role_token;
 
 objects! {
     /// The state of recovery.
@@ -33,6 +35,8 @@ objects! {
         rollouts: Vec<Rollout> = list(&message.rollouts),
         failed_stops: Vec<Instance> = list(&message.failed_stops),
         shutting_down: bool,
+        replicas: Vec<Replica> =
+            message.replicas.iter().map(|replica| Replica::new(replica, role_token(replica, message))).collect(),
     }
 
     /// A rolling change.

@@ -5,6 +5,7 @@ use quorate::v1;
 use super::common::{Header, list, non_empty};
 use super::object::objects;
 use super::recovery::Instance;
+use super::roles::{Replica, replicas};
 use crate::definition::Definition;
 use crate::formatting::{enum_name, rfc3339, seconds};
 use crate::service_status::{self, Cause, Diagnosis, ServiceStatus};
@@ -23,6 +24,8 @@ objects! {
         ready: usize,
         wanted: usize,
         node_names: Vec<String> = status.nodes().into_iter().map(str::to_owned).collect(),
+        promoted_nodes: Vec<String> = status.promoted_nodes().into_iter().map(str::to_owned).collect(),
+        replicas: Vec<Replica> = status.role.as_ref().map(replicas).unwrap_or_default(),
     }
 
     /// A drained node, on which no service may run.
@@ -63,6 +66,8 @@ objects! {
         advice: Vec<String> = diagnosis.advice.clone(),
         /// The last lines of the service's output, if it does not run.
         output: Vec<OutputLine> = list(output_lines),
+        promoted_nodes: Vec<String> = status.promoted_nodes().into_iter().map(str::to_owned).collect(),
+        replicas: Vec<Replica> = status.role.as_ref().map(replicas).unwrap_or_default(),
     }
 
     /// `service agents`.

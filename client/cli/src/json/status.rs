@@ -6,6 +6,7 @@ use super::common::{ViewId, list, non_empty};
 use super::membership::View;
 use super::object::objects;
 use super::quorum::Quorum;
+use super::roles::Role;
 use super::services::{DrainedNode, MaintenanceScope};
 use crate::health::{EndpointReport, Health, LevelSummary, Problem, short_error};
 
@@ -28,6 +29,7 @@ objects! {
         /// The clusters of clusters above, the nearest first.
         above: Vec<LevelSummary> = health.levels.clone(),
         access_trial_end_time: Option<String> = health.trial_end.as_ref().and_then(crate::formatting::rfc3339),
+        roles: Vec<Role> = list(&health.roles()),
     }
 }
 

@@ -4,6 +4,7 @@ use quorate::v1::{self, FenceCheckResult, FenceStage};
 
 use crate::formatting::{duration_text, enum_name, escape, or_dash, rfc3339};
 use crate::output::{Paint, Tone, render_table};
+use crate::service_status::without_role;
 
 /// Returns the table of all nodes, with notes on pending fencing and problems.
 pub fn list(recovery: &v1::Recovery, is_above: bool, paint: Paint) -> String {
@@ -54,7 +55,8 @@ pub fn plan(node: &v1::NodeFencing, manual: &[&str]) -> String {
         [] => format!("no instance on {name} needs a proof now, so its loss would not have it fenced"),
         instances => format!("instances that wait for a proof if {name} is lost: {}", instances.join(", ")),
     }];
-    let is_manual = |instance: &&String| instance.split('/').next().is_some_and(|name| manual.contains(&name));
+    let is_manual =
+        |instance: &&String| instance.split('/').next().is_some_and(|name| manual.contains(&without_role(name)));
     let (by_hand, others): (Vec<_>, Vec<_>) = node.instances.iter().partition(is_manual);
     if others.is_empty() && !by_hand.is_empty() {
         steps.push(format!("no device would fence {name}, since failover is manual"));

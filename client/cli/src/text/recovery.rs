@@ -5,10 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate::v1::{self, InstanceState, RecoveryStage, recovery_change::Change};
 
 use super::coordination::token;
-use super::fencing;
+use super::{fencing, roles};
 use crate::formatting::{duration_text, enum_name, escape, or_dash, plural, times};
 use crate::output::{Paint, Tone, render_table};
-use crate::service_status::{describe_obstacles, describe_stage, describe_wait, missing_proofs, stage_name};
+use crate::service_status::{
+    describe_obstacles, describe_stage, describe_wait, missing_proofs, role_token, stage_name,
+};
 
 /// Maximum number of listed items that recovery waits for.
 const MAX_WAITS: usize = 5;
@@ -20,6 +22,7 @@ pub fn recovery(recovery: &v1::Recovery, paint: Paint) -> String {
     if !recovery.instances.is_empty() || !recovery.unplaced.is_empty() {
         text += &format!("\n{}", tree(recovery, paint));
     }
+    text += &roles::replicas(recovery.replicas.iter().map(|replica| (replica, role_token(replica, recovery))), paint);
     for service in &recovery.blocked {
         text += &format!("{}\n", paint.text(blocked_line(service), Tone::Bad));
     }

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use quorate::v1::{self, ChangeKind, InstanceState, OutputStream, ServiceIntent};
 
 use super::recovery::add_instance_row;
+use super::roles;
 use crate::formatting::{duration_or_dash, duration_text, enum_name, escape, or_dash, plural, time_or_dash};
 use crate::output::{Paint, Tone, render_table};
-use crate::service_status::{Diagnosis, ServiceStatus, Services};
+use crate::service_status::{Diagnosis, ServiceStatus, Services, is_role};
 
 /// The fields of a definition with their values, keyed by path.
 pub type Fields = BTreeMap<String, String>;
@@ -18,7 +19,9 @@ pub fn list(services: &Services, paint: Paint) -> String {
     let mut table = paint.table(["NAME", "LEVEL", "READY", "STATE", "NODES", "INTENT", "NOTE"]);
     for entry in &statuses {
         let state = entry.state();
-        let nodes = entry.nodes().join(", ");
+        let promoted = entry.promoted_nodes();
+        let mark = |node: &str| if promoted.contains(&node) { format!("{node} (promoted)") } else { node.to_owned() };
+        let nodes = entry.nodes().into_iter().map(mark).collect::<Vec<_>>().join(", ");
         let blocked = entry.blocked_by.join(", ");
         let unattended = entry.instances.iter().find(|entry| entry.unattended && !entry.wanted);
         let note = match entry.defined.intent() {
@@ -40,6 +43,8 @@ pub fn list(services: &Services, paint: Paint) -> String {
             }
             _ if !blocked.is_empty() => format!("requires {blocked}"),
             _ if !entry.unplaced.is_empty() => format!("{} can run nowhere", plural(entry.unplaced.len(), "instance")),
+            _ if entry.role.is_some() && entry.ready > 0 && promoted.is_empty() => "no instance is promoted".to_owned(),
+            _ if entry.has_all_instances() && !entry.is_running() => "too few instances are promoted".to_owned(),
             _ => String::new(),
         };
         table.add_row([
@@ -99,10 +104,13 @@ pub fn details(status: &ServiceStatus<'_>, diagnosis: &Diagnosis, paint: Paint) 
     text += &format!("Version  {}\n", status.defined.version);
     if !status.instances.is_empty() {
         let mut table = paint.table(["INSTANCE", "NODE", "STATE", "TOKEN", "NOTE"]);
-        for instance in &status.instances {
+        for instance in status.instances.iter().chain(status.role.iter().flat_map(|role| &role.instances)) {
             add_instance_row(&mut table, instance, "", paint);
         }
         text += &format!("\n{}", render_table(&table));
+    }
+    if let Some(role) = &status.role {
+        text += &roles::replicas(role.replicas.iter().copied(), paint);
     }
     if !diagnosis.is_running {
         text += &format!("\n{}", causes(diagnosis));
@@ -123,12 +131,17 @@ pub fn diagnosis_text(status: &ServiceStatus<'_>, diagnosis: &Diagnosis, paint: 
             paint.text(format!("{name} runs on no member, and may run on {}", escape(&lost.node_name)), Tone::Bad)
         }
         (false, 0) => paint.text(format!("{name} does not run"), Tone::Bad),
+        (false, _) if status.has_all_instances() && status.promoted_nodes().is_empty() => {
+            paint.text(format!("{name} runs, but no instance is promoted: {counts} ready"), Tone::Bad)
+        }
         (false, ready) if ready >= status.wanted => {
             paint.text(format!("{name} runs, but not as defined: {counts} ready"), Tone::Warning)
         }
         (false, _) => paint.text(format!("{name} runs in part: {counts} ready"), Tone::Warning),
     };
-    format!("{head}\n{}", causes(diagnosis))
+    let role = status.role.as_ref().filter(|role| !role.replicas.is_empty());
+    let role = role.map(|role| format!("Promoted: {}\n", roles::summary(role))).unwrap_or_default();
+    format!("{head}\n{role}{}", causes(diagnosis))
 }
 
 /// Formats the last lines of output, shown below the reasons why a service does not run.
@@ -204,12 +217,14 @@ pub fn plan(
             ChangeKind::Unspecified => text += &format!("? {name}: {}\n", enum_name::<ChangeKind>(change.kind)),
         }
     }
-    for shift in &response.shifts {
-        text += &format!("  {}\n", shift_line(shift));
+    let mut shifts = response.shifts.clone();
+    let is_guess = |shift: &&mut v1::Shift| {
+        is_role(&shift.service) && shift.from_node.is_empty() && !shift.to_node.is_empty() && shift.reason.is_empty()
+    };
+    for shift in shifts.iter_mut().filter(is_guess) {
+        shift.reason = "only if that instance has the highest score".to_owned();
     }
-    for v1::Shift { service, instance, to_node, reason, .. } in &response.restarts {
-        text += &format!("  {}\n", escape(&format!("{service}/{instance} on {to_node}: {reason}")));
-    }
+    text += &shift_lines(&shifts, &response.restarts);
     let mut by_time: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for failover in &response.failover_times {
         by_time
@@ -246,6 +261,18 @@ fn differences(change: &v1::ServiceChange, current: Option<&Fields>, desired: Op
         (true, false) => format!("    {}\n", escape(&change.fields.join(", "))),
         (true, true) => "    the fields are the same in another notation\n".to_owned(),
     }
+}
+
+/// Formats the instances that move and those that restart, as indented lines.
+pub fn shift_lines(shifts: &[v1::Shift], restarts: &[v1::Shift]) -> String {
+    let mut text = String::new();
+    for shift in shifts {
+        text += &format!("  {}\n", shift_line(shift));
+    }
+    for v1::Shift { service, instance, to_node, reason, .. } in restarts {
+        text += &format!("  {}\n", escape(&format!("{service}/{instance} on {to_node}: {reason}")));
+    }
+    text
 }
 
 fn shift_line(shift: &v1::Shift) -> String {

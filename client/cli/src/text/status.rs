@@ -36,6 +36,7 @@ fn summary(health: &Health, paint: Paint) -> String {
         rows.extend(view.commit_time.as_ref().and_then(rfc3339).map(|time| ("Committed", time)));
         rows.extend(view.transition.as_ref().map(|transition| ("Last change", last_change(transition))));
     }
+    rows.extend(health.roles().iter().map(|role| ("Promoted", super::roles::summary(role))));
     let with_reason = |subject: String, reason: &str| {
         if reason.is_empty() { subject } else { format!("{subject}: {}", escape(reason)) }
     };

@@ -4,8 +4,10 @@
 
 mod backup;
 mod commands;
+mod import;
 mod old_agent;
 mod outcomes;
+mod roles;
 mod runner;
 mod services;
 

@@ -6,6 +6,7 @@
 #![allow(dead_code, clippy::unwrap_used)]
 
 pub mod data;
+mod roles;
 mod services;
 mod values;
 

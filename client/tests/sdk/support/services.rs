@@ -12,6 +12,7 @@ use quorate::v1::membership_service_server::{MembershipService, MembershipServic
 use quorate::v1::participate_request::Message as RequestMessage;
 use quorate::v1::quorum_service_server::{QuorumService, QuorumServiceServer};
 use quorate::v1::recovery_service_server::{RecoveryService, RecoveryServiceServer};
+use quorate::v1::role_service_server::RoleServiceServer;
 use quorate::v1::value_service_server::ValueServiceServer;
 use tokio_stream::Stream;
 use tonic::transport::server::Router;
@@ -35,6 +36,7 @@ pub fn router(state: &Arc<State>) -> Router {
         .add_service(EventServiceServer::new(Mock(Arc::clone(state))))
         .add_service(AdminServiceServer::new(Mock(Arc::clone(state))))
         .add_service(RecoveryServiceServer::new(Mock(Arc::clone(state))))
+        .add_service(RoleServiceServer::new(Mock(Arc::clone(state))))
         .add_service(ValueServiceServer::new(Mock(Arc::clone(state))))
         .add_service(QuorumServiceServer::new(Mock(Arc::clone(state))))
 }

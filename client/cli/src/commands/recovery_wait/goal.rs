@@ -6,7 +6,7 @@ use quorate::v1::{self, InstanceState, RecoveryStage};
 
 use crate::args::ScopeArgs;
 use crate::formatting::{escape, plural};
-use crate::service_status::{describe_failed_stop, has_unrecorded_end};
+use crate::service_status::{describe_failed_stop, describe_obstacles, has_unrecorded_end, is_role, without_role};
 use crate::text::recovery as text;
 
 /// The conditions that end a wait, besides a complete recovery.
@@ -18,8 +18,10 @@ pub struct RecoveryGoal<'a> {
     pub(super) decided: Option<ServiceSet<'a>>,
     /// A node that must have no instances left, except failed ones.
     drained: Option<&'a str>,
-    /// An instance that must be ready on a given node.
-    target: Option<(&'a str, u32, &'a str)>,
+    /// An instance that must be ready on a given node. Without a number, any instance of the service will do.
+    target: Option<(&'a str, Option<u32>, &'a str)>,
+    /// The tokens of the target's role before a switchover. Any other token belongs to a later promotion.
+    former_tokens: Vec<v1::Token>,
     /// The scope of a maintenance. Each ready instance in it must run on without its agent.
     pub(super) unattended: Option<&'a ScopeArgs>,
     /// The services with a ticket, which maintenance does not cover.
@@ -41,7 +43,7 @@ pub enum ServiceSet<'a> {
     /// No service.
     #[default]
     Empty,
-    /// The services with these names.
+    /// The services with these names, and their roles.
     Named(Vec<&'a str>),
     /// All services that should run.
     All,
@@ -51,7 +53,7 @@ impl ServiceSet<'_> {
     pub(super) fn contains(&self, service: &str) -> bool {
         match self {
             Self::Empty => false,
-            Self::Named(names) => names.contains(&service),
+            Self::Named(names) => names.contains(&service) || names.contains(&without_role(service)),
             Self::All => true,
         }
     }
@@ -70,7 +72,13 @@ impl<'a> RecoveryGoal<'a> {
 
     /// Adds the condition that an instance is ready on a node.
     pub fn target(self, service: &'a str, instance: u32, node: &'a str) -> Self {
-        Self { target: Some((service, instance, node)), ..self }
+        Self { target: Some((service, Some(instance), node)), ..self }
+    }
+
+    /// Adds the condition that a node has a role. `before` is the state before the switchover.
+    pub fn promoted(self, role: &'a str, node: &'a str, before: &v1::Recovery) -> Self {
+        let former_tokens = promotions(before, role).filter_map(|instance| instance.token).collect();
+        Self { target: Some((role, None, node)), former_tokens, ..self }
     }
 
     /// Adds the condition that none of these services is about to start.
@@ -97,7 +105,7 @@ impl<'a> RecoveryGoal<'a> {
     pub(super) fn blocked_by<'m>(&self, maintenance: &'m [v1::Maintenance]) -> Option<&'m v1::Maintenance> {
         let is_affected = |service: &str| {
             matches!(&self.up, ServiceSet::Named(names) if names.contains(&service))
-                || self.target.is_some_and(|(name, ..)| name == service)
+                || self.target.is_some_and(|(name, ..)| without_role(name) == service)
         };
         let blocks = |entry: &&v1::Maintenance| match (entry.node_name.as_str(), entry.service.as_str()) {
             ("", "") => true,
@@ -155,6 +163,28 @@ impl<'a> RecoveryGoal<'a> {
         self.ready_before.is_some_and(|services| !services.is_subset(&ready_services(recovery)))
     }
 
+    /// Describes a promotion that may yet happen, although nothing is starting. A resource agent may set its score only
+    /// in a later `monitor`, and the dependents of a role wait for its notifications.
+    pub(super) fn expected_promotion(&self, recovery: &v1::Recovery) -> Option<String> {
+        let is_needed = |name: &str| {
+            let must_run = |name: &str| {
+                self.up.contains(name) || self.ready_before.is_some_and(|services| services.contains(name))
+            };
+            must_run(name) || recovery.blocked.iter().any(|entry| entry.requires == name && must_run(&entry.service))
+        };
+        let needed = || recovery.instances.iter().filter(|entry| entry.wanted && is_needed(&entry.service));
+        if recovery.replicas.is_empty() || needed().any(has_failed) {
+            return None;
+        }
+        let has_replica = |role: &str| recovery.replicas.iter().any(|entry| entry.service == without_role(role));
+        let mut roles = recovery.unplaced.iter().filter(|entry| is_role(&entry.service) && has_replica(&entry.service));
+        if let Some(role) = roles.find(|entry| is_needed(&entry.service)) {
+            let (service, obstacles) = (without_role(&role.service), describe_obstacles(role));
+            return Some(escape(&format!("an instance of {service} that can be promoted ({obstacles})")));
+        }
+        needed().find(|entry| entry.state() == InstanceState::Waiting).map(|entry| text::instance_line(entry, None))
+    }
+
     /// Describes the missing condition in a few words.
     pub(super) fn describe_wait(&self, recovery: &v1::Recovery) -> String {
         let more = |number: usize| if number > 0 { format!(" and {}", plural(number, "other")) } else { String::new() };
@@ -177,6 +207,7 @@ impl<'a> RecoveryGoal<'a> {
         let mut unsettled = recovery.instances.iter().filter(is_unsettled);
         match unsettled.next() {
             Some(first) => format!("{}{}", text::instance_line(first, None), more(unsettled.count())),
+            None if let Some(promotion) = self.expected_promotion(recovery) => promotion,
             None => recovery.failed_stops.first().map_or_else(
                 || "the decision to take effect".to_owned(),
                 |entry| format!("a stop: {}", escape(&describe_failed_stop(entry))),
@@ -184,21 +215,39 @@ impl<'a> RecoveryGoal<'a> {
         }
     }
 
+    /// Describes the outcome of a switchover, if a later promotion has given the role to another node than the target.
+    pub(super) fn lost_switchover(&self, recovery: &v1::Recovery) -> Option<String> {
+        let (role, None, node) = self.target? else { return None };
+        if recovery.instances.iter().any(|entry| entry.service == role && entry.node_name == node && entry.wanted) {
+            return None;
+        }
+        let is_new = |entry: &&v1::ServiceInstance| entry.token.is_some_and(|new| !self.former_tokens.contains(&new));
+        let (winner, name) = (&promotions(recovery, role).find(is_new)?.node_name, without_role(role));
+        Some(escape(&format!("{winner} was promoted instead of {node}; see `quorate service show {name}`")))
+    }
+
     /// Describes the outcome of a move, if recovery is complete and the instance is not on its target.
     pub(super) fn failed_move(&self, recovery: &v1::Recovery) -> Option<String> {
         let (service, index, node) = self.target?;
-        let is_target = |instance: &&v1::ServiceInstance| instance.service == service && instance.instance == index;
-        let mut instances = recovery.instances.iter().filter(is_target);
+        let is_target = |instance: &&v1::ServiceInstance| {
+            instance.service == service && index.is_none_or(|index| instance.instance == index)
+        };
+        let instances = recovery.instances.iter().filter(is_target);
         let is_over = recovery.stage() == RecoveryStage::Recovered
             && !awaits_fencing(recovery, |name| name == service)
             && !instances.clone().any(|instance| is_transient(instance.state()));
-        let current_node = instances.find(|instance| instance.wanted).map(|instance| instance.node_name.as_str());
-        (is_over && current_node != Some(node)).then(|| {
-            let location = current_node
-                .map_or_else(|| "it runs nowhere".to_owned(), |current_node| format!("it is on {current_node}"));
-            escape(&format!(
-                "{service}/{index} has not stayed on {node}: {location}; see `quorate service why {service}`"
-            ))
+        // A role that has failed is on no node, even if it is still wanted there.
+        let placed = instances.filter(|instance| instance.wanted && (index.is_some() || !has_failed(instance)));
+        let nodes: Vec<_> = placed.map(|instance| instance.node_name.as_str()).collect();
+        (is_over && !nodes.contains(&node)).then(|| {
+            let name = without_role(service);
+            let outcome = match (index, nodes.first()) {
+                (Some(index), Some(other)) => format!("{name}/{index} has not stayed on {node}: it is on {other}"),
+                (Some(index), None) => format!("{name}/{index} has not stayed on {node}: it runs nowhere"),
+                (None, Some(_)) => format!("{name} is not promoted on {node}, but on {}", nodes.join(", ")),
+                (None, None) => format!("{name} is not promoted on {node}, nor on any other node"),
+            };
+            escape(&format!("{outcome}; see `quorate service why {name}`"))
         })
     }
 
@@ -284,9 +333,12 @@ impl<'a> RecoveryGoal<'a> {
     }
 
     pub(super) fn is_reached(&self, recovery: &v1::Recovery) -> bool {
-        let is_on_target = |&(service, index, node): &(&str, u32, &str)| {
+        let is_on_target = |&(service, index, node): &(&str, Option<u32>, &str)| {
             let is_target = |entry: &v1::ServiceInstance| {
-                entry.service == service && entry.instance == index && entry.node_name == node && entry.wanted
+                entry.service == service
+                    && index.is_none_or(|index| entry.instance == index)
+                    && entry.node_name == node
+                    && entry.wanted
             };
             recovery.instances.iter().any(|entry| is_target(entry) && entry.state() == InstanceState::Ready)
         };
@@ -299,6 +351,11 @@ impl<'a> RecoveryGoal<'a> {
             && !recovery.instances.iter().any(|entry| self.is_pending(entry))
             && self.target.as_ref().is_none_or(is_on_target)
     }
+}
+
+/// Returns the promoted instances of a role.
+fn promotions<'r>(recovery: &'r v1::Recovery, role: &'r str) -> impl Iterator<Item = &'r v1::ServiceInstance> {
+    recovery.instances.iter().filter(move |entry| entry.service == role && entry.state() == InstanceState::Ready)
 }
 
 /// Returns whether a selected service waits for a fencing proof that needs no operator.
@@ -320,7 +377,7 @@ fn has_failed(instance: &v1::ServiceInstance) -> bool {
 }
 
 /// Returns the services that have a ready instance.
-pub(super) fn ready_services(recovery: &v1::Recovery) -> BTreeSet<String> {
+pub fn ready_services(recovery: &v1::Recovery) -> BTreeSet<String> {
     recovery
         .instances
         .iter()
@@ -354,8 +411,12 @@ pub(super) mod tests {
         assert!(!RecoveryGoal { revision: 8, ..RecoveryGoal::default() }.is_reached(&recovered));
         assert!(RecoveryGoal { drained: Some("n1"), ..RecoveryGoal::default() }.is_reached(&recovered));
         assert!(!RecoveryGoal { drained: Some("n2"), ..RecoveryGoal::default() }.is_reached(&recovered));
-        assert!(RecoveryGoal { target: Some(("web", 1, "n2")), ..RecoveryGoal::default() }.is_reached(&recovered));
-        assert!(!RecoveryGoal { target: Some(("web", 1, "n3")), ..RecoveryGoal::default() }.is_reached(&recovered));
+        assert!(
+            RecoveryGoal { target: Some(("web", Some(1), "n2")), ..RecoveryGoal::default() }.is_reached(&recovered)
+        );
+        assert!(
+            !RecoveryGoal { target: Some(("web", Some(1), "n3")), ..RecoveryGoal::default() }.is_reached(&recovered)
+        );
         let mut ending = recovered;
         ending.instances[0].wanted = false;
         assert!(RecoveryGoal::default().is_reached(&ending));

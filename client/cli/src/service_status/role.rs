@@ -1,0 +1,147 @@
+//! The status of a promoted role. Recovery lists a role as a service of its own, which has no definition.
+
+use quorate::v1::{self, InstanceState};
+
+use super::{Cause, Diagnosis, describe_obstacles, is_failing};
+use crate::formatting::times;
+
+const SUFFIX: &str = ":promoted";
+
+/// Returns the name of a service's role.
+pub fn role_name(service: &str) -> String {
+    format!("{service}{SUFFIX}")
+}
+
+/// Returns whether a name is that of a role.
+pub fn is_role(name: &str) -> bool {
+    name.ends_with(SUFFIX)
+}
+
+/// Returns the service that a role belongs to. Other names stay as they are.
+pub fn without_role(name: &str) -> &str {
+    name.strip_suffix(SUFFIX).unwrap_or(name)
+}
+
+/// Returns the token of the role that a replica holds.
+pub fn role_token<'a>(replica: &v1::Replica, recovery: &'a v1::Recovery) -> Option<&'a v1::Token> {
+    let is_held = |entry: &&v1::ServiceInstance| {
+        entry.service.strip_suffix(SUFFIX) == Some(&replica.service)
+            && entry.node_name == replica.node_name
+            && entry.state() == InstanceState::Ready
+    };
+    recovery.instances.iter().find(is_held)?.token.as_ref()
+}
+
+/// The status of the promoted role of one service.
+#[derive(Debug)]
+pub struct RoleStatus<'a> {
+    /// Name of the service.
+    pub service: &'a str,
+    /// The instances of the role. One is starting during its promotion, and stopping during its demotion.
+    pub instances: Vec<&'a v1::ServiceInstance>,
+    /// The running instances of the service, each with the token of its role.
+    pub replicas: Vec<(&'a v1::Replica, Option<&'a v1::Token>)>,
+    unplaced: Vec<&'a v1::UnplacedInstance>,
+    /// The lost nodes that may still have the role.
+    unfenced: Vec<&'a v1::NodeFencing>,
+    /// Number of instances that should be promoted.
+    wanted: usize,
+    is_manual: bool,
+}
+
+impl<'a> RoleStatus<'a> {
+    /// Returns the status of a service's role; none if the service has no role.
+    pub fn new(service: &'a v1::Service, recovery: &'a v1::Recovery) -> Option<Self> {
+        let (wanted, name) = (service.promoted.as_ref()?.count.max(1) as usize, role_name(&service.name));
+        let replicas = recovery.replicas.iter().filter(|replica| replica.service == service.name);
+        let may_have_role = |node: &&v1::NodeFencing| {
+            node.stage() != v1::FenceStage::Member
+                && node.instances.iter().any(|entry| entry.split('/').next() == Some(&name))
+        };
+        Some(Self {
+            service: &service.name,
+            instances: recovery.instances.iter().filter(|entry| entry.service == name).collect(),
+            replicas: replicas.map(|replica| (replica, role_token(replica, recovery))).collect(),
+            unplaced: recovery.unplaced.iter().filter(|entry| entry.service == name).collect(),
+            unfenced: recovery.fencing.iter().filter(may_have_role).collect(),
+            wanted,
+            is_manual: service.failover() == v1::Failover::Manual,
+        })
+    }
+
+    /// Returns the nodes whose instances are promoted.
+    pub fn promoted_nodes(&self) -> Vec<&'a str> {
+        let ready = self.instances.iter().filter(|entry| entry.state() == InstanceState::Ready);
+        ready.map(|entry| entry.node_name.as_str()).collect()
+    }
+
+    /// Returns whether as many instances are promoted as the definition asks for.
+    pub fn is_complete(&self) -> bool {
+        self.instances.iter().filter(|entry| is_settled(entry)).count() >= self.wanted
+    }
+
+    /// Returns whether a promotion has failed, or no instance can be promoted.
+    pub fn has_problem(&self) -> bool {
+        !self.unplaced.is_empty() || self.instances.iter().any(|entry| entry.wanted && is_failing(entry))
+    }
+
+    /// Adds the reasons why too few instances are promoted.
+    pub(super) fn add_causes(&self, diagnosis: &mut Diagnosis) {
+        if self.is_complete() {
+            return;
+        }
+        let (service, name) = (self.service, role_name(self.service));
+        let cause = |instance, node: Option<&String>, text| Cause {
+            kind: "role",
+            service: service.to_owned(),
+            instance,
+            node_name: node.cloned(),
+            text,
+        };
+        let known = diagnosis.causes.len();
+        for entry in &self.unplaced {
+            let subject = if self.promoted_nodes().is_empty() { "no instance" } else { "no other instance" };
+            let text = format!("{subject} of {service} can be promoted: {}", describe_obstacles(entry));
+            diagnosis.causes.push(cause(Some(entry.instance), None, text));
+        }
+        for entry in self.instances.iter().filter(|entry| !is_settled(entry)) {
+            let text = format!("{service} on {} {}", entry.node_name, describe_activity(entry));
+            diagnosis.causes.push(cause(Some(entry.instance), Some(&entry.node_name), text));
+            match entry.state() {
+                InstanceState::Claiming if self.is_manual => {
+                    diagnosis.advice.push(format!("quorate free _quorate/services/{name}/{}", entry.instance));
+                }
+                InstanceState::Failed => {
+                    diagnosis.advice.push(format!("quorate service switchover {service} --to {}", entry.node_name));
+                }
+                _ => {}
+            }
+        }
+        for node in self.unfenced.iter().filter(|_| !self.is_manual) {
+            let text = format!("{service} may still be promoted on {}, which is lost: {}", node.node_name, node.reason);
+            diagnosis.causes.push(cause(None, Some(&node.node_name), text));
+        }
+        if diagnosis.causes.len() == known {
+            diagnosis.causes.push(cause(None, None, format!("the promotion of {service} has not begun")));
+        }
+    }
+}
+
+/// Returns whether an instance of a role is promoted, and stays so.
+fn is_settled(instance: &v1::ServiceInstance) -> bool {
+    instance.wanted && instance.state() == InstanceState::Ready
+}
+
+fn describe_activity(instance: &v1::ServiceInstance) -> String {
+    let activity = match instance.state() {
+        InstanceState::Waiting | InstanceState::Claiming => "waits for its promotion",
+        InstanceState::Starting => "is being promoted",
+        InstanceState::Ready => "is about to be demoted",
+        InstanceState::Stopping => "is being demoted",
+        InstanceState::Backoff | InstanceState::Failed => "has failed in its promoted role",
+        InstanceState::Frozen | InstanceState::Unspecified => "is not promoted",
+    };
+    let reason = if instance.reason.is_empty() { String::new() } else { format!(": {}", instance.reason) };
+    let tries = if instance.tries > 0 { format!(" (failed {})", times(instance.tries)) } else { String::new() };
+    format!("{activity}{reason}{tries}")
+}
