@@ -63,13 +63,17 @@ def losses(lab: Lab) -> Scenario:
 
 
 def services(lab: Lab) -> Scenario:
-    """A service fails, is removed, and fails again, while a task runs."""
+    """A service fails, is removed, and fails again, while a task and a promoted instance run."""
     agent = lab.agent("services")
     agent.start("--bootstrap-expect=1")
     yield HEALTHY
     task, bad = lab.folder / "task.toml", lab.folder / "bad.toml"
     task.write_text('[services]\ntask = { command = ["sleep", "1000"], task = true, start_timeout = "1h" }')
     bad.write_text('[services]\nbad = { command = ["false"] }')
+    replicated = lab.folder / "replicated.toml"
+    role = '{ promote = ["true"], demote = ["true"], score = ["echo", "1"] }'
+    replicated.write_text(f'[services.db]\ncommand = ["sleep", "1000"]\npromoted = {role}')
+    agent.run("service", "apply", replicated, "--yes", "--wait")
     agent.run("service", "apply", task, "--yes")
     agent.run("service", "apply", bad, "--yes")
     yield {"QuorateServiceNotReady"}

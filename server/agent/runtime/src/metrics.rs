@@ -33,6 +33,7 @@ use quorate_agent_transport::{RefusalCounters, Traffic};
 use quorate_core::{
     LogEvent, Publication,
     quorum::QuorumStatus,
+    recovery::ReplicaStatus,
     status::{LinkState, MembershipState, NodeStatus, ViewState, ViewStatus},
     types::{Duration, NodeName},
 };
@@ -54,6 +55,8 @@ pub struct Load {
     /// For each service, how many instances should run in the cluster and are not ready; empty if this node does not lead
     /// recovery.
     pub not_ready: BTreeMap<String, usize>,
+    /// The instances of services with a promoted role; empty if this node does not lead recovery.
+    pub replicas: Vec<ReplicaStatus>,
     /// The lost nodes whose instances wait for a proof; 0 if this node does not lead recovery.
     pub unfenced_nodes: usize,
     /// The problems of fence devices and watchdogs; 0 if this node does not lead recovery.
@@ -127,6 +130,10 @@ metric_set! {
             "Instances in the cluster that should run and are not ready, reported by the recovery leader; 0 on all other nodes",
         service_not_ready: Family<Labels<String>, Gauge> =
             "Instances of each service that should run and are not ready, reported by the recovery leader",
+        service_promoted: Family<Labels<String, 2>, Gauge> =
+            "1 if the instance of a service on a node is promoted, reported by the recovery leader",
+        service_score: Family<Labels<String, 2>, Gauge> =
+            "Score of the instance of a service on a node, reported by the recovery leader",
         unfenced_nodes: Gauge = "Nodes that wait for a proof of fencing, reported by the recovery leader",
         fencing_problems: Gauge = "Problems of fence devices and watchdogs, reported by the recovery leader",
         failed_stops: Gauge = "Instances on this node that fail to stop",
@@ -358,12 +365,26 @@ impl Metrics {
         for (service, instances) in &load.not_ready {
             node.service_not_ready.get_or_create(&[("service", service.clone())]).set(to_gauge(*instances));
         }
+        node.sample_replicas(&load.replicas);
         node.database_writes.inner().store(load.database.writes, Ordering::Relaxed);
         node.database_write_seconds.inner().store(load.database.total_time.as_secs_f64().to_bits(), Ordering::Relaxed);
     }
 }
 
 impl NodeMetrics {
+    fn sample_replicas(&self, replicas: &[ReplicaStatus]) {
+        self.service_promoted.clear();
+        self.service_score.clear();
+        for ReplicaStatus { service, node, is_promoted, score } in replicas {
+            // The label `node` is taken: queries use it for the node that reports.
+            let labels = [("service", service.to_string()), ("replica", node.to_string())];
+            self.service_promoted.get_or_create(&labels).set(i64::from(*is_promoted));
+            if let Some(score) = score {
+                self.service_score.get_or_create(&labels).set(*score);
+            }
+        }
+    }
+
     fn sample_link(&self, peer: &str, link: &quorate_core::status::LinkStatus) {
         let label = [("peer", peer.to_owned())];
         self.link_failures.get_or_create(&label).inc_by(link.failures);
@@ -404,7 +425,8 @@ mod tests {
     use quorate_core::{
         LogEvent, Publication,
         quorum::NoQuorumReason,
-        types::{Epoch, Incarnation, NodeName, ViewId},
+        recovery::ReplicaStatus,
+        types::{Epoch, Incarnation, NodeName, ServiceName, ViewId},
         wire::Refusal,
     };
 
@@ -421,6 +443,26 @@ mod tests {
         for line in ["quorate_quorum 0", "quorate_epoch 7", "quorate_quorum_losses_total 1"] {
             assert!(metrics.encode().contains(line), "{line} in {}", metrics.encode());
         }
+    }
+
+    #[test]
+    fn replica_metrics_show_only_the_last_sample() {
+        let metrics = Metrics::new("1.0", "c", "a");
+        let replica = |node, is_promoted, score| {
+            let (service, node) = (ServiceName::new("db").expect("a name"), NodeName::new(node).expect("a name"));
+            ReplicaStatus { service, node, is_promoted, score }
+        };
+        metrics.0.node.sample_replicas(&[replica("a", true, Some(9)), replica("b", false, Some(8))]);
+        metrics.0.node.sample_replicas(&[replica("b", true, None), replica("c", false, Some(-1))]);
+        let text = metrics.encode();
+        let mut lines: Vec<_> = text.lines().filter(|line| line.contains("replica=")).collect();
+        lines.sort_unstable();
+        let expected = [
+            r#"quorate_service_promoted{service="db",replica="b"} 1"#,
+            r#"quorate_service_promoted{service="db",replica="c"} 0"#,
+            r#"quorate_service_score{service="db",replica="c"} -1"#,
+        ];
+        assert_eq!(lines, expected);
     }
 
     #[test]

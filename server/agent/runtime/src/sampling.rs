@@ -6,6 +6,7 @@ use quorate_agent_transport::Traffic;
 use quorate_core::{
     quorum::QuorumStatus,
     recovery::FenceStage,
+    types::ServiceName,
     values::{MAX_LEASES, MAX_TOTAL_BYTES, MAX_VALUES},
     wire::UnitState,
 };
@@ -69,7 +70,10 @@ fn load(reader: &NodeReader<'_>) -> Load {
     ]);
     let units = reader.recovery().units();
     let instances = UNIT_STATES.map(|(state, name)| (name, units.iter().filter(|unit| unit.state == state).count()));
-    let not_ready = reader.recovery().not_ready().into_iter().map(|(service, count)| (service.to_string(), count));
+    let not_ready = reader.recovery().not_ready();
+    // The whole status is large, so only clusters with roles build it.
+    let has_roles = not_ready.keys().any(ServiceName::is_role);
+    let status = has_roles.then(|| reader.recovery().status(reader.now().at)).flatten();
     let fencing = reader.recovery().fence_status();
     let unfenced = fencing.iter().filter(|node| matches!(node.stage, FenceStage::Pending | FenceStage::Blocked));
     Load {
@@ -78,7 +82,8 @@ fn load(reader: &NodeReader<'_>) -> Load {
         failed_stops: units.iter().filter(|unit| unit.safety.is_stuck).count(),
         limits,
         instances: instances.into(),
-        not_ready: not_ready.collect(),
+        not_ready: not_ready.into_iter().map(|(service, count)| (service.to_string(), count)).collect(),
+        replicas: status.map(|status| status.replicas).unwrap_or_default(),
         database: reader.database(),
     }
 }
