@@ -27,12 +27,14 @@ import {
   INSTANCE,
   NOBODY_LEADS,
   obstaclesText,
+  replicaText,
   runs,
   type Services,
   type Standing,
   stageText,
   stateOf,
   waitText,
+  withoutRole,
 } from "./services.js";
 import { age, byName, emptyText, listing, span, UNKNOWN } from "./words.js";
 
@@ -145,8 +147,10 @@ function levelRow(level: number, recovery: v1.Recovery | undefined): Node {
 function row(standing: Standing, actions: readonly Node[]): Node {
   const { name, defined, wanted, ready } = standing;
   const state = stateOf(standing);
-  const about = [defined?.service?.description, KIND[defined?.service?.kind.case ?? ""]].filter(Boolean).join(" - ");
-  const items = [...notes(standing), ...instances(standing)];
+  const owner = withoutRole(name);
+  const kind = owner === name ? KIND[defined?.service?.kind.case ?? ""] : `promoted role of ${owner}`;
+  const about = [defined?.service?.description, kind].filter(Boolean).join(" - ");
+  const items = [...notes(standing), ...instances(standing), ...scores(standing)];
   const count = wanted > 1 || ready > 1 ? ` ${ready} of ${wanted} ready` : "";
   return make("tr", [
     make("th", [name, ...(about ? [make("small", [about])] : [])], { scope: "row" }),
@@ -188,6 +192,14 @@ function instances({ instances, unplaced, defined }: Standing): Node[] {
     instance(badge(`${isNumbered ? `${numbers.join(", ")} ` : ""}nowhere`, "bad"), [why]),
   );
   return [...many, ...placed, ...named];
+}
+
+/** The roles and scores of the instances. The promoted ones come first. */
+function scores({ replicas }: Standing): Node[] {
+  const texts = [...replicas].sort((a, b) => Number(b.promoted) - Number(a.promoted)).map(replicaText);
+  const shown = texts.slice(0, MOST_INSTANCES);
+  if (texts.length > shown.length) shown.push(`and ${texts.length - shown.length} more`);
+  return shown.map((text) => make("li", [text], { class: "note" }));
 }
 
 /** An instance with remarks has its own line. */

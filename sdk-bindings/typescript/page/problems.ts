@@ -9,7 +9,7 @@ import { FenceStage, RecoveryStage, ViewState } from "../src/v1.js";
 import type { Tone } from "./elements.js";
 import type { Cluster } from "./model.js";
 import type { Picture, PicturedNode } from "./picture.js";
-import { obstaclesText, runs, type Standing, stageText, stateOf, waitText } from "./services.js";
+import { obstaclesText, runs, type Standing, stageText, stateOf, waitText, withoutRole } from "./services.js";
 import { byName, count, listing } from "./words.js";
 
 /** A problem. */
@@ -35,7 +35,7 @@ export function knowsProblems({ view, quorum, outlook, services }: Cluster): boo
 
 /** The text if there are no problems. */
 export function allIsWell({ members, outlook, services }: Cluster): string {
-  const defined = services.standings().filter(({ wanted }) => wanted > 0).length;
+  const defined = services.standings().filter(({ name, wanted }) => wanted > 0 && withoutRole(name) === name).length;
   return [
     `No problems: ${count(members.size, "member")}`,
     ...(outlook

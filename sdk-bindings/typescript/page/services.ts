@@ -14,6 +14,14 @@ import { span } from "./words.js";
 /** Text while recovery has no leader. */
 export const NOBODY_LEADS = "recovery has no leader: there is no quorum, or the cluster is changing";
 
+/** The end of the name of a promoted role. Recovery lists a role as a service of its own, which has no definition. */
+const ROLE = ":promoted";
+
+/** The service that a role belongs to. Other names stay as they are. */
+export function withoutRole(name: string): string {
+  return name.endsWith(ROLE) ? name.slice(0, -ROLE.length) : name;
+}
+
 /** Names of the states of an instance. */
 export const INSTANCE: Readonly<Record<number, readonly [string, Tone]>> = {
   [InstanceState.WAITING]: ["waiting", "busy"],
@@ -37,7 +45,7 @@ export interface Change {
 export interface Standing {
   readonly name: string;
   readonly level: number;
-  /** The definition; missing if it was removed and the service is ending, or if there is no listing yet. */
+  /** The definition; missing for a role, if it was removed and the service is ending, or if there is no listing yet. */
   readonly defined: v1.DefinedService | undefined;
   /** The instances, with those that are ending. */
   readonly instances: readonly v1.ServiceInstance[];
@@ -51,6 +59,8 @@ export interface Standing {
   readonly wanted: number;
   /** Number of these instances that are ready, with the current definition. */
   readonly ready: number;
+  /** The running instances with their scores, if the service has a promoted role. */
+  readonly replicas: readonly v1.Replica[];
 }
 
 /** Services and their recovery, as one agent knows them. */
@@ -115,25 +125,28 @@ export class Services {
     const found = new Set([name]);
     for (const needed of found) {
       for (const { service, intent } of this.defined) {
-        const depends = service && (service.requires.includes(needed) || service.placement?.with === needed);
-        if (depends && intent === ServiceIntent.RUN) found.add(service.name);
+        const named = [...(service?.requires ?? []), service?.placement?.with ?? ""];
+        if (service && named.map(withoutRole).includes(needed) && intent === ServiceIntent.RUN) found.add(service.name);
       }
     }
     return [...found].slice(1);
   }
 
-  /** The state of all services, by level and name. */
+  /** The state of all services and their promoted roles, by level and name. */
   standings(): Standing[] {
     const defined = new Map(this.defined.map((one) => [one.service?.name ?? "", one]));
     const instances = byService(this.recovery?.instances);
     const unplaced = byService(this.recovery?.unplaced);
     const blocked = byService(this.recovery?.blocked);
     const standby = new Set(this.recovery?.standby);
+    const replicas = byService(this.recovery?.replicas);
     const names = new Set([defined, instances, unplaced, blocked].flatMap((known) => [...known.keys()]));
     return [...names]
       .map((name) =>
         standing(name, defined.get(name), instances.get(name) ?? [], unplaced.get(name) ?? [], blocked.get(name) ?? []),
       )
+      .map((one) => ({ ...one, replicas: replicas.get(one.name) ?? [] }))
+      .map((one) => (withoutRole(one.name) === one.name ? one : asRole(one, defined.get(withoutRole(one.name)))))
       .map((one) => (standby.has(one.name) ? { ...one, isStandby: true, wanted: 0 } : one))
       .sort((a, b) => a.level - b.level || a.name.localeCompare(b.name));
   }
@@ -178,6 +191,11 @@ export function stageText({ stage, level }: v1.Recovery): string {
 /** A short text about something that recovery waits for. */
 export function waitText({ what, nodeName, reason }: v1.RecoveryWait): string {
   return `${what ? `${what} on ` : ""}${nodeName}: ${reason}`;
+}
+
+/** The role and the score of an instance. */
+export function replicaText({ nodeName, promoted, score }: v1.Replica): string {
+  return `${nodeName}: ${promoted ? "promoted" : "unpromoted"}, ${score === undefined ? "no score" : `score ${score}`}`;
 }
 
 /** Why no node can run an instance. */
@@ -226,9 +244,18 @@ function standing(
     unplaced,
     blockedBy: blocked.map(({ requires }) => requires),
     isStandby: false,
+    replicas: [],
     wanted: wantedOf(defined, placed.length),
     ready: placed.filter((one) => one.state === InstanceState.READY && isPresent(one)).length,
   };
+}
+
+/** Completes the state of a role with the definition of its service. */
+function asRole(role: Standing, owner: v1.DefinedService | undefined): Standing {
+  const promoted = owner?.service?.promoted;
+  if (!owner || !promoted) return role;
+  const wanted = owner.intent === ServiceIntent.RUN ? Math.max(promoted.count, 1) : 0;
+  return { ...role, wanted, level: Math.max(role.level, owner.level + 1) };
 }
 
 /** Number of instances that should run; without a definition, those that do run. */

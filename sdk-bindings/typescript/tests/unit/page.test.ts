@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { v1 } from "quorate";
-import { Services, stateOf } from "../../page/services.js";
+import { replicaText, Services, stateOf } from "../../page/services.js";
 import { age, span } from "../../page/words.js";
 
 const AT = new Date(0);
@@ -46,6 +46,25 @@ test("a service stands as its instances and operators have it", () => {
   assert.equal(stateOfWeb({ blocked: [{ service: "web", requires: "db" }] }, {}), "blocked");
   assert.equal(stateOfWeb({ unplaced: [{ service: "web" }] }, {}), "unplaced");
   assert.equal(stateOfWeb({ standby: ["web"] }, {}), "standby");
+});
+
+test("a promoted role has a state of its own, and its service has the scores", () => {
+  const services = new Services();
+  const listed = [
+    { service: { name: "web", promoted: {} }, level: 1, intent: ServiceIntent.RUN },
+    { service: { name: "vip", placement: { with: "web:promoted" } }, level: 3, intent: ServiceIntent.RUN },
+  ];
+  services.hearDefined(create(v1.ListServicesResponseSchema, { services: listed }));
+  assert.deepEqual(services.dependents("web"), ["vip"]);
+  const shown = () =>
+    services.standings().map((one) => [one.name, one.level, stateOf(one), ...one.replicas.map(replicaText)].join(" "));
+  const replica = web("n1", InstanceState.READY);
+  const waiting = { service: "web", nodeName: "n1" };
+  services.hear(recovery({ instances: [replica], unplaced: [{ service: "web:promoted" }], replicas: [waiting] }), AT);
+  assert.deepEqual(shown().slice(0, 2), ["web 1 ready n1: unpromoted, no score", "web:promoted 2 unplaced"]);
+  const role = { ...replica, service: "web:promoted", level: 2, version: 5n };
+  services.hear(recovery({ instances: [replica, role], replicas: [{ ...waiting, promoted: true, score: 0n }] }), AT);
+  assert.deepEqual(shown().slice(0, 2), ["web 1 ready n1: promoted, score 0", "web:promoted 2 ready"]);
 });
 
 test("what changes is told, and what was so before the page was opened is not", () => {
