@@ -7,7 +7,7 @@ Exit codes:
   2  usage: a flag or a value was not accepted, by this program or by the agent
   3  no agent can be reached or trusted, or the agent has no view yet
   4  not found
-  5  refused: the state of the cluster does not allow it, or it changed meanwhile
+  5  refused: the state of the cluster does not allow it, or it changed meanwhile; import refused a part
   6  no answer in time, or not recovered within --wait
   7  no quorum (quorate quorum, status --check)
   8  not granted: another session holds it, or not within --wait

@@ -1,0 +1,152 @@
+//! Converts colocation constraints to `placement.with` and `placement.apart`.
+//!
+//! A service has only one `with`, which also orders it. So services that share a node form a tree, and a constraint
+//! joins two trees in a direction that agrees with the orders.
+
+use super::constraints::{CYCLE, Converted, add, is_promoted};
+use super::values::{INFINITY, score};
+use super::{Converter, Resource};
+use crate::model::{Count, Target};
+use crate::tree::Element;
+
+/// A resource, and whether its promoted role is meant.
+type Side<'r> = (&'r Resource, bool);
+
+impl Converter<'_> {
+    pub(super) fn read_colocation(&mut self, element: &Element) -> Converted {
+        let is_together = match element.read("score").and_then(score) {
+            Some(0) => {
+                element.change_all("not needed: the score 0 has no effect");
+                return Ok(());
+            }
+            Some(score) if score.abs() == INFINITY => score > 0,
+            _ => return Err("only the scores INFINITY and -INFINITY can be expressed"),
+        };
+        if element.read("node-attribute").is_some_and(|name| name != "#uname") {
+            return Err("services can share only a node, not the value of an attribute");
+        }
+        element.take(if is_together { "placement.with" } else { "placement.apart" });
+        if element.all("resource_set").next().is_none() {
+            let (own_role, other_role) = (is_promoted(element, "rsc-role")?, is_promoted(element, "with-rsc-role")?);
+            let (own, others) = (self.operand(element, "rsc")?, self.operand(element, "with-rsc")?);
+            return self.colocate_all((&own, own_role), (&others, other_role), is_together, element);
+        }
+        // Within a set, each member follows those before it. A set follows the set after it.
+        let mut previous: (Vec<Resource>, bool) = (Vec::new(), false);
+        for set in element.all("resource_set") {
+            let (is_role, set) = (is_promoted(set, "role")?, self.set(set)?);
+            for index in (1..set.members.len()).filter(|_| set.is_sequential) {
+                let earlier = &set.members[if is_together { index - 1 } else { 0 }..index];
+                self.colocate_all((&set.members[index..=index], is_role), (earlier, is_role), is_together, element)?;
+            }
+            self.colocate_all((&previous.0, previous.1), (&set.members, is_role), is_together, element)?;
+            previous = (set.members, is_role);
+        }
+        Ok(())
+    }
+
+    fn colocate_all(
+        &mut self,
+        own: (&[Resource], bool),
+        others: (&[Resource], bool),
+        is_together: bool,
+        element: &Element,
+    ) -> Converted {
+        for resource in own.0 {
+            for other in others.0 {
+                self.colocate((resource, own.1), (other, others.1), is_together, element)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn colocate(&mut self, own: Side, other: Side, is_together: bool, element: &Element) -> Converted {
+        let (Some(&service), Some(&partner)) = (own.0.services.first(), other.0.services.first()) else {
+            return Err("a fence device or an empty group has no node");
+        };
+        if own.0.is_loose || other.0.is_loose {
+            return Err("a group that is not ordered and colocated cannot be placed as a whole");
+        } else if own.1 {
+            return Err("a promoted role cannot follow or avoid another service: scores choose its node");
+        } else if !self.spend(20) {
+            return Err(CYCLE);
+        }
+        let target = self.target(partner, other.1)?;
+        if is_together {
+            self.cluster.services[service].partners.extend(&other.0.services);
+            self.join(service, target, element)
+        } else if self.runs_with(service, partner)
+            || self.runs_with(partner, service)
+            || self.root(service) == self.root(partner) && self.is_on_one_node(self.root(service))
+        {
+            Err("other constraints put the services on one node")
+        } else if target.is_role && self.depends_on(partner, service) {
+            Err(CYCLE)
+        } else {
+            add(&mut self.cluster.services[service].apart, target)
+        }
+    }
+
+    fn join(&mut self, service: usize, target: Target, element: &Element) -> Converted {
+        let (own_root, other_root) =
+            (self.root(service), if target.is_role { target } else { self.root(target.service) });
+        if self.chain(service).contains(&target) || own_root == other_root && self.is_on_one_node(own_root) {
+            element.take("other links put the services on one node");
+            return Ok(());
+        }
+        if self.try_link(own_root, target) {
+            if own_root.service != service {
+                element.change("placement.with of an earlier service, since each service has only one");
+            } else if !self.cluster.services[service].requires.contains(&target) {
+                element.change("placement.with, which also starts the service after the other one");
+            }
+            return Ok(());
+        }
+        // With one node on each side, the direction makes no difference to where they run.
+        let is_reversible = self.is_on_one_node(own_root) && self.is_on_one_node(other_root);
+        if is_reversible && [Target::service(service), own_root].into_iter().any(|to| self.try_link(other_root, to)) {
+            element.change("placement.with in the other direction, which agrees with the other constraints");
+            return Ok(());
+        }
+        Err("a service runs with only one other, and starts after it")
+    }
+
+    /// Sets `with` of a service that has none, unless that closes a circle.
+    fn try_link(&mut self, from: Target, to: Target) -> bool {
+        let is_free = !from.is_role && self.cluster.services[from.service].with.is_none();
+        let is_possible = is_free && !self.depends_on(to.service, from.service);
+        if is_possible {
+            self.cluster.services[from.service].with = Some(to);
+        }
+        is_possible
+    }
+
+    fn runs_with(&self, service: usize, other: usize) -> bool {
+        self.chain(service).iter().any(|link| link.service == other)
+    }
+
+    /// Returns a service, and all that it runs with.
+    fn chain(&self, service: usize) -> Vec<Target> {
+        let next = |link: &Target| {
+            if link.is_role { Some(Target::service(link.service)) } else { self.cluster.services[link.service].with }
+        };
+        let chain: Vec<_> = std::iter::successors(Some(Target::service(service)), next).collect();
+        self.spend(chain.len());
+        chain
+    }
+
+    /// Returns the last link of a service's chain that runs on exactly the same nodes.
+    pub(super) fn root(&self, service: usize) -> Target {
+        let chain = self.chain(service);
+        chain.iter().copied().take_while(|link| self.is_on_one_node(*link)).last().unwrap_or(chain[0])
+    }
+
+    fn is_on_one_node(&self, target: Target) -> bool {
+        let service = &self.cluster.services[target.service];
+        if target.is_role {
+            service.promoted == Some(1)
+        } else {
+            matches!(service.count, Count::Single | Count::Instances(1))
+        }
+    }
+}

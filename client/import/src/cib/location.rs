@@ -1,0 +1,196 @@
+//! Converts location constraints. Scores are added up for each node, and then become a list of nodes.
+
+use std::collections::BTreeMap;
+
+use super::constraints::{Converted, is_promoted};
+use super::values::{add_scores, score};
+use super::{Converter, Resource};
+use crate::model::{Count, MAX_LIST_LEN, Node, ranking};
+use crate::tree::Element;
+
+const RUNTIME_RULE: &str = "a rule can use only the names and the permanent attributes of nodes";
+
+impl Converter<'_> {
+    pub(super) fn read_location(&mut self, element: &Element) -> Converted {
+        let is_role = is_promoted(element, "role")?;
+        let mut subjects = Vec::new();
+        for set in element.all("resource_set") {
+            let is_role = is_promoted(set, "role")? || is_role;
+            subjects.extend(self.set(set)?.members.into_iter().map(|resource| (resource, is_role)));
+        }
+        if subjects.is_empty() {
+            subjects.extend(self.operand(element, "rsc")?.into_iter().map(|resource| (resource, is_role)));
+        }
+        if subjects.iter().all(|(resource, _)| resource.services.is_empty()) {
+            element.change_all("not needed: any member but the target may call a fence device");
+            return Ok(());
+        }
+        match element.attribute("resource-discovery") {
+            Some(mode) if mode.value == "always" => mode.take("Quorate does the same"),
+            Some(mode) if mode.value == "never" => mode.change("Quorate probes on all members"),
+            Some(_) => return Err("Quorate probes on all members, and has no exclusive discovery"),
+            None => {}
+        }
+        element.take("placement.preferred");
+        if let Some(name) = element.read("node") {
+            let score = element.read("score").and_then(score).ok_or("the score is invalid")?;
+            match self.node(name) {
+                Some(node) => self.add_scores(element, &subjects, false, &[(node, score)])?,
+                None if score <= 0 => element.change("not needed: the node is not imported"),
+                None => return Err("it names a node that is not imported"),
+            }
+        }
+        for rule in element.all("rule") {
+            let rule = self.resolve(rule).ok_or("id-ref names no rule")?;
+            let score = rule.read("score").and_then(score).ok_or("a rule needs a fixed score")?;
+            let matches = self.evaluate(rule, 0)?;
+            let scores: Vec<_> = (0..matches.len()).filter(|node| matches[*node]).map(|node| (node, score)).collect();
+            self.add_scores(element, &subjects, is_promoted(rule, "role")?, &scores)?;
+            if !rule.is_all_accepted() {
+                return Err(RUNTIME_RULE);
+            }
+        }
+        Ok(())
+    }
+
+    fn add_scores(
+        &mut self,
+        element: &Element,
+        subjects: &[(Resource, bool)],
+        is_role: bool,
+        scores: &[(usize, i64)],
+    ) -> Converted {
+        let is_ban = scores.iter().any(|(_, score)| *score < 0);
+        for (resource, is_own_role) in subjects {
+            for &index in &resource.services {
+                let is_role = self.target(index, is_role || *is_own_role)?.is_role;
+                if is_role && is_ban {
+                    return Err("a node cannot be barred from the promoted role");
+                } else if !self.spend(20 * (1 + scores.len())) {
+                    return Ok(());
+                } else if is_role {
+                    element.change("promoted.preferred, which decides only among equal scores");
+                } else if is_ban {
+                    element.change("placement.only_preferred with the other nodes; add new nodes to that list");
+                }
+                let service = &mut self.cluster.services[index];
+                let totals = if is_role { &mut service.promotion_scores } else { &mut service.scores };
+                for (node, score) in scores {
+                    let total = totals.entry(*node).or_default();
+                    *total = add_scores(*total, *score);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns for each node whether it matches a rule.
+    fn evaluate(&self, rule: &Element, depth: usize) -> Converted<Vec<bool>> {
+        let is_any = match rule.read("boolean-op") {
+            None | Some("and") => false,
+            Some("or") => true,
+            Some(_) => return Err("boolean-op is invalid"),
+        };
+        if depth > 0 {
+            rule.read("score");
+        }
+        rule.change("evaluated once, for the present nodes");
+        let mut result = vec![!is_any || rule.children.is_empty(); self.cluster.nodes.len()];
+        for child in &rule.children {
+            let matches = match child.tag.as_str() {
+                _ if !self.spend(20 * (1 + result.len())) => return Err(RUNTIME_RULE),
+                "rule" => self.evaluate(child, depth + 1)?,
+                "expression" => self.evaluate_expression(child).ok_or(RUNTIME_RULE)?,
+                _ => return Err(RUNTIME_RULE),
+            };
+            for (all, one) in result.iter_mut().zip(matches) {
+                *all = if is_any { *all || one } else { *all && one };
+            }
+        }
+        Ok(result)
+    }
+
+    fn evaluate_expression(&self, expression: &Element) -> Option<Vec<bool>> {
+        let (name, operation) = (expression.read("attribute")?, expression.read("operation")?);
+        let (wanted, kind) = (expression.read("value").unwrap_or_default(), expression.read("type"));
+        // An attribute that no node has in the configuration is set at run time, such as by ping.
+        let is_known = self.cluster.nodes.iter().any(|node| attribute(node, name).is_some());
+        if !is_known || expression.read("value-source").is_some_and(|source| source != "literal") {
+            return None;
+        }
+        let matches = |node| {
+            let order = match (attribute(node, name), kind, operation) {
+                (value, _, "defined" | "not_defined") => return Some(value.is_some() == (operation == "defined")),
+                (None, ..) => return Some(operation == "ne"),
+                (Some(value), Some("string"), _) | (Some(value), None, "eq" | "ne") => {
+                    value.to_ascii_lowercase().cmp(&wanted.to_ascii_lowercase())
+                }
+                (Some(value), None | Some("integer" | "number"), _) => {
+                    value.parse::<i64>().ok()?.cmp(&wanted.parse().ok()?)
+                }
+                _ => return None,
+            };
+            let results = [
+                ("eq", order.is_eq()),
+                ("ne", order.is_ne()),
+                ("lt", order.is_lt()),
+                ("lte", order.is_le()),
+                ("gt", order.is_gt()),
+                ("gte", order.is_ge()),
+            ];
+            results.into_iter().find(|(known, _)| *known == operation).map(|(_, result)| result)
+        };
+        expression.change("evaluated once, for the present nodes");
+        self.cluster.nodes.iter().map(matches).collect()
+    }
+
+    /// Turns the scores of each service into its placement.
+    pub(super) fn place_services(&mut self) {
+        // The first service of a group chooses the node, so it gets the preferences and the bans of all.
+        let mut totals: Vec<BTreeMap<usize, i64>> =
+            self.cluster.services.iter().map(|service| service.scores.clone()).collect();
+        for (index, service) in self.cluster.services.iter().enumerate() {
+            let root = self.root(index);
+            for (node, score) in service.scores.iter().filter(|_| !root.is_role && root.service != index) {
+                let total = totals[root.service].entry(*node).or_default();
+                *total = if (*total).min(*score) < 0 { -1 } else { (*total).max(*score) };
+            }
+        }
+        let (nodes, is_opt_in) = (self.cluster.nodes.len(), self.properties.is_opt_in);
+        for (service, totals) in self.cluster.services.iter_mut().zip(totals) {
+            let is_allowed = |node: &usize| {
+                totals.get(node).is_none_or(|score| *score >= 0) && (!is_opt_in || service.scores.contains_key(node))
+            };
+            let mut preferred: Vec<_> = ranking(&totals).into_iter().filter(is_allowed).collect();
+            let best = preferred.first().map_or(0, |node| totals[node]);
+            let allowed: Vec<_> = (0..nodes).filter(is_allowed).collect();
+            service.only_preferred = is_opt_in || allowed.len() < nodes;
+            service.failback = service.count == Count::Single
+                && service.with.is_none()
+                && best > service.stickiness.unwrap_or(0).max(0);
+            if service.only_preferred {
+                preferred.extend(allowed.iter().filter(|node| totals.get(node).is_none_or(|score| *score == 0)));
+                if preferred.is_empty() || preferred.len() > MAX_LIST_LEN {
+                    service.deactivate("its location constraints allow no node, or a list of more than 64");
+                }
+            } else if service.count == Count::EveryMember {
+                preferred.clear();
+            }
+            if let Count::Instances(count) = &mut service.count {
+                *count = allowed.len().clamp(1, *count);
+                service.promoted = service.promoted.map(|promoted| promoted.min(*count));
+            }
+            preferred.truncate(MAX_LIST_LEN);
+            service.preferred = preferred;
+        }
+    }
+}
+
+fn attribute<'n>(node: &'n Node, name: &str) -> Option<&'n str> {
+    match name {
+        "#uname" => Some(&node.original),
+        "#id" => Some(&node.id),
+        "#kind" => Some("cluster"),
+        _ => node.attributes.get(name).map(String::as_str),
+    }
+}

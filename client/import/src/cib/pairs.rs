@@ -1,0 +1,118 @@
+//! Sets of `nvpair` elements, with Pacemaker's references and precedence.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use super::{Converter, refused, values};
+use crate::tree::Element;
+
+/// The steps that one pair costs beside its bytes.
+const PAIR_STEPS: usize = 50;
+
+/// The pairs that are in effect for an element. The converter that reads them must mark each.
+#[derive(Clone, Default)]
+pub struct Pairs<'a> {
+    pairs: BTreeMap<&'a str, &'a Element>,
+    /// The reason why pairs may be missing.
+    pub fault: Option<String>,
+}
+
+impl<'a> Pairs<'a> {
+    /// Returns each name with its value and its element.
+    pub fn iter(&self) -> impl Iterator<Item = (&'a str, &'a str, &'a Element)> {
+        self.pairs.iter().map(|(name, pair)| (*name, value(pair), *pair))
+    }
+
+    pub fn get(&self, name: &str) -> Option<&'a str> {
+        self.pairs.get(name).map(|pair| value(pair))
+    }
+
+    pub fn remove(&mut self, name: &str) -> Option<(&'a str, &'a Element)> {
+        self.pairs.remove(name).map(|pair| (value(pair), pair))
+    }
+
+    /// Adds the pairs whose names are not set yet.
+    pub fn inherit(&mut self, other: &Self) {
+        other.pairs.iter().for_each(|(name, pair)| self.add(name, pair));
+        self.fault = self.fault.take().or_else(|| other.fault.clone());
+    }
+
+    /// Returns the number of steps that reading the pairs costs.
+    pub fn cost(&self) -> usize {
+        self.iter().map(|(name, value, _)| PAIR_STEPS + name.len() + value.len()).sum()
+    }
+
+    /// Returns the reason why the pairs are not fully converted, if there is one.
+    pub fn refusal(&self) -> Option<String> {
+        self.fault.clone().or_else(|| self.pairs.values().find(|pair| !pair.is_accepted()).map(|pair| refused(pair)))
+    }
+
+    fn add(&mut self, name: &'a str, pair: &'a Element) {
+        if !std::ptr::eq(*self.pairs.entry(name).or_insert(pair), pair) {
+            pair.take_unused("no effect: another value has precedence");
+        }
+    }
+}
+
+fn value(pair: &Element) -> &str {
+    pair.peek("value").unwrap_or_default()
+}
+
+impl<'a> Converter<'a> {
+    /// Returns the pairs of all sets with this tag in an element.
+    pub(super) fn pairs(&self, owner: &'a Element, tag: &'a str) -> Pairs<'a> {
+        let mut to = Pairs::default();
+        if !self.spend(owner.children.len()) {
+            return to;
+        }
+        let mut sets = Vec::new();
+        for reference in owner.all(tag) {
+            match self.resolve(reference) {
+                Some(set) if self.spend(set.attributes.len() + set.children.len()) => sets.push(set),
+                _ => to.fault = Some(refused(reference)),
+            }
+        }
+        let score = |set: &Element| set.peek("score").and_then(values::score).unwrap_or(0);
+        sets.sort_by_cached_key(|set| (set.id != "cib-bootstrap-options", Reverse(score(set))));
+        sets.into_iter().for_each(|set| self.add_set(set, &mut to));
+        if self.spend(to.cost()) { to } else { Pairs::default() }
+    }
+
+    /// Returns the pairs of `rsc_defaults`, `op_defaults` or `crm_config`.
+    pub(super) fn section_pairs(&self, configuration: &'a Element, section: &'a str, tag: &'a str) -> Pairs<'a> {
+        let mut to = Pairs::default();
+        for section in configuration.all(section) {
+            section.take("its parts are listed");
+            to.inherit(&self.pairs(section, tag));
+            to.fault = to.fault.or(section.children.iter().find(|child| child.tag != tag).map(refused));
+        }
+        to
+    }
+
+    fn add_set(&self, set: &'a Element, to: &mut Pairs<'a>) {
+        set.read("score");
+        if set.all("rule").next().is_some() {
+            set.refuse("values cannot depend on a rule");
+        } else {
+            set.take("its parts are listed");
+        }
+        if !set.is_head_accepted() {
+            to.fault = Some(refused(set));
+            return;
+        }
+        for child in &set.children {
+            let is_plain = |pair: &&Element| {
+                let is_known = |name: &str| matches!(name, "name" | "value");
+                pair.children.is_empty() && pair.attributes.iter().all(|attribute| is_known(&attribute.name))
+            };
+            let pair = Some(child).filter(|child| child.tag == "nvpair").and_then(|child| self.resolve(child));
+            match pair.filter(is_plain).and_then(|pair| Some((child.read("name").or(pair.read("name"))?, pair))) {
+                Some((_, pair)) if pair.read("value").is_none_or(|value| value == "#default") => {
+                    pair.take_unused("no effect: it sets no value");
+                }
+                Some((name, pair)) => to.add(name, pair),
+                None => to.fault = Some(refused(child)),
+            }
+        }
+    }
+}

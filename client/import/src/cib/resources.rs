@@ -1,0 +1,201 @@
+//! Converts the section `resources`: groups and clones, and what their members inherit.
+
+use super::pairs::Pairs;
+use super::values::{Role, boolean, role};
+use super::{Converter, Resource, refused};
+use crate::model::{Count, Kind, MAX_SERVICES, Target};
+use crate::tree::Element;
+
+/// Meta attributes that only groups and clones read.
+pub const CONTAINER_KEYS: &str = "ordered collocated interleave notify globally-unique promotable clone-max clone-min \
+    clone-node-max promoted-max promoted-node-max master-max master-node-max";
+
+/// The pairs that a resource passes on to its members.
+#[derive(Clone, Default)]
+pub struct Scope<'a> {
+    pub meta: Pairs<'a>,
+    pub parameters: Pairs<'a>,
+}
+
+impl<'a> Converter<'a> {
+    pub(super) fn read_resources(&mut self, configuration: &'a Element) {
+        let meta = self.section_pairs(configuration, "rsc_defaults", "meta_attributes");
+        self.operation_defaults = self.section_pairs(configuration, "op_defaults", "meta_attributes");
+        let defaults = Scope { meta, parameters: Pairs::default() };
+        for element in configuration.section("resources") {
+            self.read_resource(element, &defaults, &["primitive", "group", "clone", "master"]);
+        }
+        for template in configuration.section("resources").filter(|element| element.tag == "template") {
+            if !self.aliases.contains_key(template.id.as_str()) {
+                self.aliases.insert(&template.id, Vec::new());
+                template.change_all("not needed: no resource uses this template");
+            }
+        }
+        if self.cluster.services.is_empty() {
+            let all = defaults.meta.iter().chain(self.operation_defaults.iter());
+            all.for_each(|(.., pair)| pair.take_unused("no effect: there is no service"));
+        }
+        if let Some(reason) = &self.properties.inactive {
+            self.cluster.services.iter_mut().for_each(|service| service.deactivate(reason));
+        }
+    }
+
+    /// Returns the pairs of an element, followed by those that it inherits.
+    pub(super) fn scope(&self, element: &'a Element, parent: &Scope<'a>) -> Scope<'a> {
+        let mut scope = Scope {
+            meta: self.pairs(element, "meta_attributes"),
+            parameters: self.pairs(element, "instance_attributes"),
+        };
+        if self.spend(parent.meta.cost() + parent.parameters.cost()) {
+            scope.meta.inherit(&parent.meta);
+            scope.parameters.inherit(&parent.parameters);
+        }
+        scope
+    }
+
+    /// Converts a resource, if it has one of the allowed tags.
+    fn read_resource(&mut self, element: &'a Element, parent: &Scope<'a>, allowed: &[&str]) -> Option<Resource> {
+        if element.tag == "bundle" {
+            element.refuse("there are no bundles: run the container as a command or a systemd unit");
+        }
+        if !allowed.contains(&element.tag.as_str()) || !self.spend(1) {
+            return None;
+        } else if element.id.is_empty() || self.resources.contains_key(element.id.as_str()) {
+            element.refuse("the id is missing or repeated");
+            return None;
+        } else if self.cluster.services.len().max(self.cluster.devices.len()) >= MAX_SERVICES {
+            element.refuse("a cluster has at most 1,000 services, and as many fence devices");
+            return None;
+        }
+        let resource = match element.tag.as_str() {
+            "primitive" => Resource { services: Vec::from_iter(self.read_primitive(element, parent)), is_loose: false },
+            _ => self.read_container(element, parent),
+        };
+        self.resources.insert(&element.id, resource.clone());
+        Some(resource)
+    }
+
+    fn read_container(&mut self, element: &'a Element, parent: &Scope<'a>) -> Resource {
+        let mut scope = self.scope(element, parent);
+        element.attribute("description").into_iter().for_each(|text| text.change("only services have a description"));
+        // A member's own value does not undo the stop of the whole.
+        let is_stopped = scope.meta.get("target-role").and_then(role) == Some(Role::Stopped);
+        let (resource, mut fault) = if element.tag == "group" {
+            self.read_group(element, &mut scope)
+        } else {
+            self.read_clone(element, &mut scope)
+        };
+        if resource.services.is_empty() {
+            scope.meta.iter().for_each(|(.., pair)| pair.take_unused("no effect: there is no service"));
+        }
+        let is_member = |child: &Element| {
+            let first = self.elements.get(&(child.tag.as_str(), child.id.as_str()));
+            self.resources.contains_key(child.id.as_str()) && first.is_some_and(|first| std::ptr::eq(*first, child))
+        };
+        fault = fault.or((!element.is_head_accepted()).then(|| refused(element)));
+        fault = fault.or(element.children.iter().find(|child| !child.is_accepted() && !is_member(child)).map(refused));
+        fault = fault.or(is_stopped.then(|| "its group or clone has target-role Stopped".to_owned()));
+        if let Some(reason) = fault {
+            resource.services.iter().for_each(|index| self.cluster.services[*index].deactivate(&reason));
+        }
+        resource
+    }
+
+    fn read_group(&mut self, element: &'a Element, scope: &mut Scope<'a>) -> (Resource, Option<String>) {
+        element.take("each member has requires and placement.with for the one before it");
+        let mut flag = |name| {
+            let Some((value, pair)) = scope.meta.remove(name) else { return true };
+            pair.take("the links between the members");
+            boolean(value) != Some(false)
+        };
+        let (is_ordered, is_colocated) = (flag("ordered"), flag("collocated"));
+        let members = element.children.iter().filter_map(|child| self.read_resource(child, scope, &["primitive"]));
+        let services: Vec<_> = members.flat_map(|member| member.services).collect();
+        if is_colocated && !is_ordered {
+            element.change("placement.with also starts the members in their order");
+        }
+        for link in services.windows(2) {
+            let (previous, service) = (Target::service(link[0]), &mut self.cluster.services[link[1]]);
+            service.requires.extend(is_ordered.then_some(previous));
+            service.with = is_colocated.then_some(previous);
+        }
+        (Resource { is_loose: !(is_ordered && is_colocated) && services.len() > 1, services }, None)
+    }
+
+    fn read_clone(&mut self, element: &'a Element, scope: &mut Scope<'a>) -> (Resource, Option<String>) {
+        let options = CloneOptions::read(element, &mut scope.meta);
+        let member =
+            element.children.iter().find_map(|child| self.read_resource(child, scope, &["primitive", "group"]));
+        let resource = member.unwrap_or_default();
+        let nodes = self.cluster.nodes.len().clamp(1, 1000);
+        let instances = options.instances.map_or(nodes, |count| count.clamp(1, nodes));
+        element.take("the number of instances in placement");
+        if options.promoted.is_some() && resource.services.len() > 1 {
+            element.refuse("a group cannot be promoted as a whole");
+        }
+        for index in &resource.services {
+            let service = &mut self.cluster.services[*index];
+            // Only a number of instances has exclusive names, which fencing needs.
+            let is_counted = options.instances.is_some() || options.promoted.is_some();
+            service.count = if is_counted { Count::Instances(instances) } else { Count::EveryMember };
+            service.promoted = options.promoted.map(|count| count.min(instances));
+            if service.promoted.is_some() && matches!(service.kind, Kind::Systemd(_)) {
+                element.refuse("only a resource agent can be promoted");
+            } else if service.requires_fencing && !is_counted {
+                element.change("placement.every_member, which needs no fencing since no instance fails over");
+            } else if service.promoted.is_some() && options.instances.is_none() {
+                element.change("placement.instances is the present number of nodes");
+            }
+        }
+        let fault = options.fault.filter(|_| !resource.services.is_empty());
+        (resource, fault)
+    }
+}
+
+/// The meta attributes of a clone.
+#[derive(Default)]
+struct CloneOptions {
+    instances: Option<usize>,
+    promoted: Option<usize>,
+    fault: Option<String>,
+}
+
+impl CloneOptions {
+    fn read(element: &Element, meta: &mut Pairs) -> Self {
+        let is_promotable = element.tag == "master" || meta.get("promotable").and_then(boolean) == Some(true);
+        let mut to = Self { promoted: is_promotable.then_some(1), ..Self::default() };
+        // The present names come last, so that they win over the former ones.
+        for name in CONTAINER_KEYS.rsplit(' ').filter(|name| *name != "collocated") {
+            let Some((value, pair)) = meta.remove(name) else { continue };
+            match (name, boolean(value), value.trim().parse::<usize>().ok()) {
+                ("promotable", Some(_), _) => pair.take("promoted"),
+                ("clone-max", _, Some(count @ 1..)) => {
+                    to.instances = Some(count);
+                    pair.take("placement.instances, at most one for each node");
+                }
+                ("promoted-max" | "master-max" | "promoted-node-max" | "master-node-max", ..) if !is_promotable => {
+                    pair.take("no effect: the clone is not promotable");
+                }
+                ("promoted-max" | "master-max", _, Some(count @ 1..)) => {
+                    to.promoted = Some(count);
+                    pair.take("promoted.count");
+                }
+                ("clone-node-max" | "promoted-node-max" | "master-node-max", _, Some(1))
+                | ("clone-min", _, Some(0 | 1))
+                | ("globally-unique" | "ordered" | "notify", Some(false), _) => pair.take("Quorate does the same"),
+                ("interleave", Some(_), _) => {
+                    pair.change("a dependent requires the instance on its node, or else any one")
+                }
+                ("notify", Some(true), _) if is_promotable => pair.change("only promote and demote are notified"),
+                ("notify", Some(true), _) => pair.refuse("starts and stops are not notified"),
+                ("globally-unique", Some(true), _) => pair.refuse("the instances of a service are all alike"),
+                ("ordered", Some(true), _) => pair.refuse("the instances of a service start at the same time"),
+                ("clone-min", _, Some(_)) => pair.refuse("dependents cannot wait for a number of instances"),
+                (_, _, Some(2..)) => pair.refuse("a node has at most one instance of a service"),
+                _ => super::values::refuse_value(pair),
+            }
+            to.fault = to.fault.or((!pair.is_accepted()).then(|| refused(pair)));
+        }
+        to
+    }
+}

@@ -1,0 +1,80 @@
+//! Pacemaker's notations for booleans, scores, times and roles.
+
+use std::time::Duration;
+
+use crate::tree::Mark;
+
+/// The score that means "must". Its negative means "must not".
+pub const INFINITY: i64 = 1_000_000;
+
+pub fn boolean(text: &str) -> Option<bool> {
+    match text.trim().to_ascii_lowercase().as_str() {
+        "true" | "yes" | "on" | "y" | "1" => Some(true),
+        "false" | "no" | "off" | "n" | "0" => Some(false),
+        _ => None,
+    }
+}
+
+pub fn score(text: &str) -> Option<i64> {
+    match text.trim().to_ascii_uppercase().as_str() {
+        "INFINITY" | "+INFINITY" => Some(INFINITY),
+        "-INFINITY" => Some(-INFINITY),
+        number => number.parse::<i64>().ok().map(|score| score.clamp(-INFINITY, INFINITY)),
+    }
+}
+
+/// Adds two scores. "Must not" wins over "must", and that over all numbers.
+pub fn add_scores(left: i64, right: i64) -> i64 {
+    match (left.min(right), left.max(right)) {
+        (low, _) if low == -INFINITY => low,
+        (_, INFINITY) => INFINITY,
+        _ => (left + right).clamp(-INFINITY, INFINITY),
+    }
+}
+
+/// Parses a time such as `20`, `500ms`, `2min` or `PT1M30S`.
+pub fn duration(text: &str) -> Option<Duration> {
+    let text = text.trim().to_ascii_lowercase();
+    let millis = |text: &str| {
+        let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
+        let factor = match unit.trim() {
+            "ms" | "msec" => 1,
+            "" | "s" | "sec" => 1000,
+            "m" | "min" => 60_000,
+            "h" | "hr" => 3_600_000,
+            _ => return None,
+        };
+        Some(u64::from(number.parse::<u32>().ok()?) * factor)
+    };
+    // Pacemaker also accepts `P10S`.
+    let seconds = || text.strip_prefix('p').filter(|rest| !rest.contains('m'));
+    let total = match text.strip_prefix("pt").or_else(seconds).filter(|rest| !rest.is_empty()) {
+        Some(rest) => rest.split_inclusive(['h', 'm', 's']).try_fold(0, |sum, part| millis(part)?.checked_add(sum)),
+        None => millis(&text),
+    };
+    total.map(Duration::from_millis)
+}
+
+/// The role of a resource.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Role {
+    Started,
+    Stopped,
+    Promoted,
+    Unpromoted,
+}
+
+pub fn role(text: &str) -> Option<Role> {
+    match text.trim().to_ascii_lowercase().as_str() {
+        "started" => Some(Role::Started),
+        "stopped" => Some(Role::Stopped),
+        "promoted" | "master" => Some(Role::Promoted),
+        "unpromoted" | "slave" => Some(Role::Unpromoted),
+        _ => None,
+    }
+}
+
+/// Refuses a part whose value cannot be read.
+pub fn refuse_value(mark: &Mark) {
+    mark.refuse("the value is invalid, or outside of Quorate's range");
+}

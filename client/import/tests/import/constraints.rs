@@ -1,0 +1,66 @@
+//! Order, colocation and location.
+
+use super::*;
+
+/// Imports the primitives a, b and c, and the promotable clone p, with these constraints.
+fn constrained(constraints: &str) -> Import {
+    let resources = ["a", "b", "c"].map(|id| primitive(id, "")).concat();
+    let master = format!("<master id='m'>{}</master>", primitive("p", ""));
+    cluster(&(resources + &master), &format!("<constraints>{constraints}</constraints>"))
+}
+
+fn with(own: &str, other: &str) -> String {
+    format!("<rsc_colocation rsc='{own}' with-rsc='{other}' score='INFINITY'/>")
+}
+
+#[test]
+fn colocation_against_the_order_is_reversed() {
+    let import = constrained(&(with("a", "b") + "<rsc_order first='a' then='b'/>"));
+    assert_eq!(refusals(&import), [""; 0]);
+    assert_eq!([key(&import, "a.placement.with"), key(&import, "b.placement.with")], ["", r#""a""#]);
+}
+
+#[test]
+fn second_colocation_extends_the_chain() {
+    let import = constrained(&(with("a", "b") + &with("a", "c") + &with("b", "c")));
+    assert_eq!(refusals(&import), [""; 0]);
+    assert_eq!([key(&import, "a.placement.with"), key(&import, "b.placement.with")], [r#""b""#, r#""c""#]);
+}
+
+#[test]
+fn sets_link_their_members() {
+    let members = "<resource_set><resource_ref id='a'/><resource_ref id='b'/><resource_ref id='c'/></resource_set>";
+    let import = constrained(&format!(
+        "<rsc_order>{members}</rsc_order><rsc_colocation score='-INFINITY'>{members}</rsc_colocation>"
+    ));
+    assert_eq!([key(&import, "c.requires"), key(&import, "c.placement.apart")], [r#"["b"]"#, r#"["a", "b"]"#]);
+}
+
+#[test]
+fn scores_become_a_list_of_nodes() {
+    let import = constrained(
+        "<rsc_location rsc='a' node='n3' score='10'/><rsc_location rsc='a' node='n1' score='INFINITY'/>
+        <rsc_location rsc='a'><rule score='-INFINITY'><expression attribute='#uname' operation='eq' value='n1'/></rule></rsc_location>
+        <rsc_location rsc='m' role='Master' node='n2' score='5'/>",
+    );
+    assert_eq!(key(&import, "a.placement"), r#"{ failback = true, only_preferred = true, preferred = ["n3", "n2"] }"#);
+    assert_eq!(key(&import, "p.promoted.preferred"), r#"["n2"]"#);
+}
+
+#[test]
+fn refused_constraint_comments_out_its_subject_and_dependents() {
+    for constraint in [
+        "<rsc_order first='missing' then='a'/>",
+        "<rsc_order first='b' then='a'/>",
+        "<rsc_order first='c' then='a' odd='1'/>",
+        "<rsc_order first='c' first-action='promote' then='a' then-action='start'/>",
+        "<rsc_colocation rsc='a' with-rsc='c' score='100'/>",
+        "<rsc_colocation rsc='a' with-rsc='m' with-rsc-role='Slave' score='INFINITY'/>",
+        "<rsc_location rsc='a'><rule score='-INFINITY'><expression attribute='pingd' operation='not_defined'/></rule></rsc_location>",
+        "<rsc_ticket rsc='a' ticket='t'/>",
+    ] {
+        let import = constrained(&format!("<rsc_order first='a' then='b'/>{constraint}"));
+        assert_eq!((refusals(&import).len(), inactive(&import)), (1, vec!["a", "b"]), "{constraint}");
+    }
+    assert_eq!(inactive(&constrained("<rsc_location rsc-pattern='.*' node='n1' score='-INFINITY'/>")).len(), 4);
+}

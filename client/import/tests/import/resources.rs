@@ -1,0 +1,84 @@
+//! Primitives, groups, clones and what they inherit.
+
+use super::*;
+
+#[test]
+fn mapped_names_do_not_collide() {
+    let long = "x".repeat(70);
+    let ids = ["A_b", "a_b", "a-b", "a-b-2", "__", &long, &format!("{long}y")];
+    let import = cluster(&ids.map(|id| primitive(id, "")).concat(), "");
+    assert_eq!(text(&import, "services.toml").parse::<Table>().unwrap()["services"].as_table().unwrap().len(), 7);
+    for line in ["primitive[A_b]: renamed: service a-b-3", "taken primitive[a-b]: service a-b\n"] {
+        assert!(text(&import, "report.txt").contains(line), "{line}");
+    }
+}
+
+#[test]
+fn own_values_come_before_template_and_defaults() {
+    let meta = |pairs| set("meta_attributes", pairs);
+    let resources = format!(
+        "<template id='t' class='ocf' provider='heartbeat' type='Dummy'>{}</template><primitive id='a' template='t'/>
+        <primitive id='b' template='t'>{}<operations><op name='stop' timeout='PT1M30S'/></operations></primitive>{}",
+        meta("migration-threshold=5"),
+        meta("migration-threshold=2"),
+        r#"<primitive id="c" class="lsb" type="cron"/>"#
+    );
+    let defaults = format!(
+        "<rsc_defaults>{}</rsc_defaults><op_defaults>{}</op_defaults>",
+        meta("migration-threshold=9"),
+        meta("timeout=1500ms")
+    );
+    let import = cluster(&resources, &defaults);
+    assert_eq!(refusals(&import), [""; 0]);
+    assert_eq!(["a", "b", "c"].map(|name| key(&import, &format!("{name}.restart.tries"))), ["4", "1", "8"]);
+    assert_eq!(["a.stop_timeout", "b.stop_timeout"].map(|path| key(&import, path)), [r#""1500ms""#, r#""90s""#]);
+    assert_eq!(key(&import, "c.systemd"), r#""cron.service""#);
+}
+
+#[test]
+fn refused_or_stopped_member_is_commented_out_with_its_successors() {
+    for content in [
+        set("meta_attributes", "target-role=Stopped"),
+        set("meta_attributes", "odd=1") + &set("instance_attributes", "text=a&#10;b&#13;[x]"),
+        "<instance_attributes><rule/><nvpair name='a' value='b'/></instance_attributes>".to_owned(),
+        "<instance_attributes id-ref='missing'/>".to_owned(),
+        "<operations><op name='monitor' interval='5' on-fail='block'/></operations>".to_owned(),
+    ] {
+        let members = [primitive("a", ""), primitive("b", &content), primitive("c", "")].concat();
+        let import = cluster(&format!("<group id='g'>{members}</group>"), "");
+        assert_eq!(inactive(&import), ["b", "c"], "{content}");
+        assert_eq!(key(&import, "b") + &key(&import, "c"), "");
+    }
+}
+
+#[test]
+fn clones_become_instances() {
+    let clone = |tag, pairs| {
+        cluster(&format!("<{tag} id='c'>{}{}</{tag}>", set("meta_attributes", pairs), primitive("a", "")), "")
+    };
+    assert_eq!(key(&clone("clone", ""), "a.placement"), "{ every_member = true }");
+    assert_eq!(key(&clone("clone", "clone-max=2"), "a.placement"), "{ instances = 2 }");
+    assert_eq!(key(&clone("master", "master-max=2"), "a.promoted"), "{ count = 2 }");
+    for pairs in ["globally-unique=true", "clone-node-max=2", "clone-max=0", "notify=true", "odd=1"] {
+        assert_eq!(inactive(&clone("clone", pairs)), ["a"], "{pairs}");
+    }
+}
+
+#[test]
+fn shared_unit_or_storage_is_refused() {
+    let unit = |id| format!("<primitive id='{id}' class='systemd' type='web'/>");
+    assert_eq!(inactive(&cluster(&(unit("a") + &unit("b")), "")), ["a", "b"]);
+    let mount = |id| primitive(id, &set("instance_attributes", "device=/dev/sdb")).replace("Dummy", "Filesystem");
+    assert_eq!(inactive(&cluster(&(mount("a") + &mount("b")), "")), ["a", "b"]);
+    assert_eq!(inactive(&cluster(&format!("<clone id='c'>{}</clone>", mount("a")), "")), ["a"]);
+    assert_eq!(inactive(&cluster(&format!("<group id='g'>{}{}</group>", mount("a"), mount("b")), "")), [""; 0]);
+}
+
+#[test]
+fn set_with_the_highest_score_wins() {
+    let scored = |score| {
+        format!("<instance_attributes score='{score}'><nvpair name='x' value='{score}'/></instance_attributes>")
+    };
+    let import = cluster(&(primitive("a", &(scored(1) + &scored(2))) + &primitive("b", &scored(1))), "");
+    assert_eq!(["a", "b"].map(|name| key(&import, &format!("{name}.ocf.parameters.x"))), [r#""2""#, r#""1""#]);
+}
