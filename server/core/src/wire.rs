@@ -10,6 +10,7 @@ mod coordination;
 mod entry;
 mod recovery;
 mod request;
+mod roles;
 mod safety;
 mod site;
 pub mod snapshot;
@@ -26,6 +27,7 @@ pub use request::{
     AbortReason, Act, Answer, Claim, Denial, Departure, Done, LimitKind, Mode, NameKind, Opening, Parties, Permission,
     Plan, RangeKind, Request,
 };
+pub use roles::{Election, ReplicaReport, RoleOrders};
 pub use safety::{FenceAction, FenceJob, FenceResult, Guard, NodeOrders, NodeSafety, UnitSafety, Watchdog};
 pub use site::{SiteProblem, SiteState, SiteTicket};
 

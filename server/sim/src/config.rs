@@ -28,6 +28,8 @@ pub struct RunConfig {
     pub sites: bool,
     /// Whether the nodes inside these sites are simulated, too.
     pub nested: bool,
+    /// Whether the only services are a database with a promoted role and its dependents; with quorum.
+    pub roles: bool,
 }
 
 impl RunConfig {
@@ -41,6 +43,7 @@ impl RunConfig {
         services: false,
         sites: false,
         nested: false,
+        roles: false,
     };
     /// The same, with quorum.
     pub const QUORUM: Self = Self { quorum: true, ..Self::SMALL };
@@ -58,17 +61,20 @@ impl RunConfig {
     pub const TICKETS: Self = Self { services: true, ..Self::SITES };
     /// The same, with faults of the nodes inside the sites.
     pub const NESTED: Self = Self { max_hosts: 5, nested: true, ..Self::TICKETS };
+    /// Small clusters with a promoted role.
+    pub const ROLES: Self = Self { min_hosts: 3, max_hosts: 5, max_faults: 30, roles: true, ..Self::QUORUM };
 
     /// Returns the command that replays a run.
     #[must_use]
     pub fn replay_command(&self, seed: u64) -> String {
-        let Self { min_hosts, max_hosts, max_faults, eager, quorum, services, sites, nested } = self;
+        let Self { min_hosts, max_hosts, max_faults, eager, quorum, services, sites, nested, roles } = self;
         let flag = |is_set: &bool, flag| if *quorum && *is_set { flag } else { "" };
         let quorum = [
             flag(quorum, " --quorum"),
             flag(services, " --services"),
             flag(sites, " --sites"),
             flag(nested, " --nested"),
+            flag(roles, " --roles"),
         ]
         .concat();
         let eager = if *eager { " --eager" } else { "" };

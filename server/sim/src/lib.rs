@@ -21,6 +21,7 @@ pub mod maintenance;
 pub mod network;
 pub mod replacement;
 pub mod rng;
+mod roles;
 pub mod run;
 pub mod seat_moves;
 pub mod site;

@@ -25,7 +25,7 @@ struct Args {
     #[arg(long, requires = "seed")]
     trace: bool,
     /// Run the set of seeds and sizes that every check of the project goes through.
-    #[arg(long, conflicts_with_all = ["seed", "seeds", "from", "least", "most", "faults", "eager", "quorum", "services", "sites", "nested"])]
+    #[arg(long, conflicts_with_all = ["seed", "seeds", "from", "least", "most", "faults", "eager", "quorum", "services", "sites", "nested", "roles"])]
     checked: bool,
     /// How many seeds to run.
     #[arg(long, default_value_t = 1000)]
@@ -57,6 +57,9 @@ struct Args {
     /// The nodes inside the sites are simulated, too, and faults hit them.
     #[arg(long, requires = "sites")]
     nested: bool,
+    /// With a replicated database whose primary is a promoted role, on at least three nodes.
+    #[arg(long, requires = "quorum", conflicts_with_all = ["eager", "services", "sites"])]
+    roles: bool,
     /// Durable values and their clients, over a model of the log.
     #[arg(long, conflicts_with_all = ["checked", "trace", "least", "most", "faults", "eager", "quorum", "jobs"])]
     values: bool,
@@ -80,6 +83,7 @@ fn main() -> ExitCode {
         services: args.services,
         sites: args.sites,
         nested: args.nested,
+        roles: args.roles,
     };
     let passed = match args.seed {
         _ if args.values => run_values(&args),

@@ -12,18 +12,19 @@ use crate::{
     network::Network,
     replacement,
     rng::Rng,
-    seat_moves, stale_disk, storm,
+    roles, seat_moves, stale_disk, storm,
     world::{World, expect_recovery},
 };
 
 /// The random runs of `make check-seeds`: how many seeds, from 1, of each size. Most mutants in
 /// `server/sim/mutants` name one of these runs.
-const CHECKED_RUNS: [(u64, RunConfig); 10] = [
+const CHECKED_RUNS: [(u64, RunConfig); 11] = [
     (24, RunConfig::NESTED),
     (150, RunConfig::SITES),
     (60, RunConfig::TICKETS),
     (400, RunConfig::QUORUM),
     (200, RunConfig::SERVICES),
+    (100, RunConfig::ROLES),
     (1000, RunConfig::SMALL),
     (300, RunConfig::EAGER),
     (60, RunConfig::LARGE),
@@ -67,6 +68,9 @@ pub struct Outcome {
 pub fn random(seed: u64, config: RunConfig, trace: bool) -> Outcome {
     if config.nested {
         return outcome(hierarchy::faults::random(seed, config, trace), &[]);
+    }
+    if config.roles {
+        return outcome(roles::random(seed, config, trace), &[]);
     }
     random_with_frame_size(seed, config, trace, None)
 }

@@ -43,7 +43,10 @@ pub use operators::Operators;
 use operators::ParticipantAction;
 pub use quorum_return::{RETURN_LIMIT, ReturnChecker};
 pub use recovery::expect_recovery;
-pub use runner::{Process, Runners};
+pub use runner::{
+    Process, Runners,
+    roles::{ReplicaModel, RoleModel},
+};
 use trace::describe;
 
 /// A scheduled event.
@@ -73,6 +76,8 @@ enum SimEvent {
     Client(usize, ClientEvent),
     /// A step of a service's process, or a check by its runner.
     Process { host: usize, number: u64, step: runner::ProcessStep },
+    /// A step of a replica of the database.
+    Role { host: usize, number: u64, step: runner::roles::RoleStep },
     /// The runner of a killed agent reports the end of an instance to the agent of any other host.
     ReportEnd { host: usize, request: Request, tries: u32 },
     /// An operator may change the catalog.
@@ -134,6 +139,8 @@ pub struct World {
     pub operators: Operators,
     /// The runners of services.
     pub runners: Runners,
+    /// The database with a promoted role.
+    pub roles: RoleModel,
     /// The orders of seats, if the sites run their tickets in place of the runners.
     pub(crate) ticket_orders: Option<Vec<(usize, quorate_core::recovery::ProcessOrder)>>,
     /// Fence devices and watchdogs.
@@ -179,6 +186,7 @@ impl World {
             access: AccessModel::default(),
             operators: Operators::new(seed),
             runners: Runners::new(seed, hosts),
+            roles: RoleModel::new(seed),
             ticket_orders: None,
             fencing: FencingModel::default(),
             quorum_return: ReturnChecker::default(),
@@ -280,6 +288,7 @@ impl World {
             SimEvent::Consensus(step) => self.on_consensus_step(step),
             SimEvent::Client(client, input) => self.on_client_event(client, input),
             SimEvent::Process { host, number, step } => self.on_process_step(host, number, step),
+            SimEvent::Role { host, number, step } => self.on_role_step(host, number, step),
             SimEvent::ReportEnd { host, request, tries } => self.report_end(host, request, tries),
             SimEvent::Operator => self.step_operator(),
             SimEvent::Participant(participant, action) => self.step_participant(participant, action),

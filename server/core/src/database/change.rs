@@ -5,6 +5,7 @@ use alloc::{sync::Arc, vec::Vec};
 use crate::{
     access::AccessState,
     database::{
+        attributes::{Attribute, AttributeKey},
         catalog::{Edit, FinishedInstance},
         fencing::FenceChange,
     },
@@ -72,6 +73,13 @@ pub enum ChangeKind {
         epoch: Epoch,
         /// The changes, in order.
         changes: Vec<FenceChange>,
+    },
+    /// Set or delete an attribute. The result is [`Applied::Unknown`] if there is no room for it.
+    Attribute {
+        /// The identity of the attribute.
+        key: AttributeKey,
+        /// Its content; none to delete it.
+        attribute: Option<Attribute>,
     },
     /// Set the longest time that a session lasts after its last keep-alive.
     LongestTtl {

@@ -2,6 +2,7 @@
 //! stores nor sends anything. A *grant* gives quorum to one view, under a new *epoch*. A *forced cluster* is one that
 //! an operator creates from a minority after a disaster.
 
+pub mod attributes;
 pub mod catalog;
 mod change;
 pub mod fencing;
@@ -165,6 +166,11 @@ impl Database {
             }
             ChangeKind::Unsupervised { unit, unsupervised, origin } => {
                 Arc::make_mut(&mut self.rules.catalog).set_unsupervised(unit, unsupervised, origin)
+            }
+            ChangeKind::Attribute { key, attribute } => {
+                if !Arc::make_mut(&mut self.rules.catalog).attributes.set(key, attribute) {
+                    return Applied::Unknown;
+                }
             }
             // A fenced node may have returned under a later grant, so changes from an earlier epoch are dropped (F3).
             ChangeKind::Fencing { epoch, .. } if epoch != self.epoch => {

@@ -37,6 +37,7 @@ impl Quorum {
             || new.finished.len() != old.finished.len()
             || new.unsupervised != old.unsupervised
             || new.fencing != old.fencing
+            || new.attributes != old.attributes
         {
             out.push(Effect::Catalog(rules.catalog.clone()));
         }

@@ -340,7 +340,7 @@ pub fn path(slot: &Slot) -> Option<Path> {
 /// The instance that a name protects.
 fn slot(path: &Path) -> Option<Slot> {
     let (service, index) = path.as_str().strip_prefix(PATH_PREFIX)?.strip_prefix('/')?.split_once('/')?;
-    Some(Slot { service: ServiceName::new(service).ok()?, index: index.parse().ok()? })
+    Some(Slot { service: ServiceName::or_role(service).ok()?, index: index.parse().ok()? })
 }
 
 #[cfg(test)]

@@ -18,6 +18,8 @@ pub enum Directive {
     ShutDown,
     /// Move an instance to a node.
     Move(Slot, NodeName),
+    /// Move a promoted role.
+    SwitchOver(Switchover),
 }
 
 /// Reason why a directive is refused.
@@ -41,4 +43,19 @@ pub enum DirectiveError {
     WouldReturn,
     /// The instance stays with the first member of its group, which is this service.
     Follows(ServiceName),
+    /// The role cannot move, for this reason.
+    NoSwitchover(String),
+}
+
+/// An operator's request for a switchover.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Switchover {
+    /// The service, or its role.
+    pub service: ServiceName,
+    /// The node to demote; none if at most one is promoted.
+    pub from: Option<NodeName>,
+    /// The node to promote; none for the one with the highest score.
+    pub to: Option<NodeName>,
+    /// Whether the operator accepts the loss of writes.
+    pub is_forced: bool,
 }

@@ -2,7 +2,7 @@
 //! *probe* checks whether a resource, such as a mount, is already active on this node; a copy that it finds is a
 //! *stray*.
 
-use alloc::{string::String, sync::Arc, vec::Vec};
+use alloc::{collections::BTreeSet, string::String, sync::Arc, vec::Vec};
 
 use crate::{
     types::{Duration, Epoch, NodeName, ServiceName, Slot, Token, service::Service},
@@ -62,6 +62,24 @@ pub enum ProcessOrder {
         epoch: Epoch,
         /// Whether the service requires fencing, by its own definition or by its group.
         requires_fencing: bool,
+        /// For a service with a promoted role: the nodes that have the role now.
+        promoted: BTreeSet<NodeName>,
+    },
+    /// Tell a replica of a promotion. [`ProcessEventKind::Notified`] must follow, whatever the result.
+    Notify {
+        /// The replica.
+        slot: Slot,
+        /// The run.
+        run: u64,
+        /// The content.
+        notification: Notification,
+    },
+    /// Demote a replica that is promoted although its node lacks the role (P6).
+    Demote {
+        /// The replica.
+        slot: Slot,
+        /// The run.
+        run: u64,
     },
     /// Check whether the resource of a service runs on this node. The result names instance 0.
     Probe {
@@ -156,6 +174,32 @@ pub enum ProcessOrder {
     },
 }
 
+/// The announcement of a promotion to a replica.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Notification {
+    /// Whether the promotion is done. Otherwise it is about to begin, and the replica reports its score first.
+    pub is_done: bool,
+    /// The nodes of all replicas that are notified.
+    pub active: BTreeSet<NodeName>,
+    /// The nodes of the promotion.
+    pub promote: BTreeSet<NodeName>,
+    /// The active nodes that were just demoted.
+    pub demote: BTreeSet<NodeName>,
+    /// The nodes that are promoted, and stay so.
+    pub promoted: BTreeSet<NodeName>,
+}
+
+/// The role that a check has found a replica in.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ObservedRole {
+    /// The replica is promoted.
+    Promoted,
+    /// The replica is not promoted.
+    Unpromoted,
+    /// The replica was promoted, and has failed.
+    Failed,
+}
+
 /// An event of an instance's processes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ProcessEvent {
@@ -208,6 +252,12 @@ pub enum ProcessEventKind {
     KeepAcknowledged(bool),
     /// Whether the health check has yet to pass for the first time. A rolling change waits for the first pass.
     HealthPending(bool),
+    /// The score command of a replica has this result; none if it has failed.
+    Score(Option<i64>),
+    /// A replica has handled [`ProcessOrder::Notify`].
+    Notified,
+    /// A replica has another role than the last promotion or demotion has left it in.
+    WrongRole(ObservedRole),
     /// A probe has ended with a result.
     Probe(ProbeResult),
     /// A probe has ended without a result, for this reason.
@@ -283,6 +333,8 @@ pub enum FailureKind {
     Kill,
     /// A probe has found a copy that must not run, and that copy is stopped.
     Stray,
+    /// A replica was promoted without the role, and is demoted.
+    WrongRole,
 }
 
 /// An update for watchers.

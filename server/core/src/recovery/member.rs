@@ -9,6 +9,7 @@
 mod fencing;
 mod instances;
 mod probes;
+mod roles;
 mod stops;
 
 use alloc::{
@@ -129,6 +130,7 @@ impl Member {
                 shuts_down: false,
                 maintenance_revision: 0,
                 site: None,
+                replicas: BTreeMap::new(),
             },
             orders: NodeOrders::default(),
             probing: BTreeMap::new(),
@@ -255,6 +257,7 @@ impl Member {
         self.void_epoch = self.epoch();
         self.primary = None;
         self.orders.jobs.clear();
+        self.void_roles();
         self.safety.results.clear();
         self.stage = Stage::Prepare;
         self.units.values_mut().for_each(|unit| (unit.desired, unit.may_start) = (DesiredState::Hold, false));
@@ -517,6 +520,7 @@ impl Member {
 
     /// Publishes all changes since the last call, and returns the next message for the primary.
     pub fn next_message(&mut self, now: Instant, out: Out<'_>) -> Option<(NodeName, RecoveryMessage)> {
+        self.update_replicas(now, out);
         for slot in core::mem::take(&mut self.dirty) {
             self.needs_report = true;
             out.push(Effect::Publish(match self.units.get(&slot) {

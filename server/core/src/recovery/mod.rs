@@ -36,14 +36,16 @@ use alloc::{
     vec::Vec,
 };
 
-pub use directive::{Directive, DirectiveError};
+pub use directive::{Directive, DirectiveError, Switchover};
 pub use effect::{
-    Effect, FailureKind, ParticipantCall, ParticipantSpec, ProbeResult, ProcessEvent, ProcessEventKind, ProcessOrder,
-    RecoveryUpdate,
+    Effect, FailureKind, Notification, ObservedRole, ParticipantCall, ParticipantSpec, ProbeResult, ProcessEvent,
+    ProcessEventKind, ProcessOrder, RecoveryUpdate,
 };
 pub use participants::MAX_PARTICIPANTS;
-pub use placement::{Obstacle, PlacementFacts, PlacementHost, TargetPlacement, place};
-pub use status::{ForecastScenario, NodeRecoveryStatus, PlannedChange, RecoveryStatus, UnitStatus, Wait};
+pub use placement::{Eligibility, Obstacle, PlacementFacts, PlacementHost, TargetPlacement, place};
+pub use status::{
+    ForecastScenario, NodeRecoveryStatus, PlannedChange, RecoveryStatus, ReplicaStatus, UnitStatus, Wait,
+};
 pub use tickets::{
     ENDING_TICKETS_PREFIX, OUTDATED_SITE, SiteSurvey, TICKET_TOKENS_PREFIX, TICKETS_PREFIX, TicketHolder, TicketName,
     TicketRight, TicketRights, TicketRun, TicketSurvey,
@@ -52,7 +54,11 @@ pub use unit::MAX_REASON_BYTES;
 
 use crate::{
     coordination::{Holdings, Reply},
-    database::{ChangeKind, catalog::Catalog},
+    database::{
+        ChangeKind,
+        attributes::{Attribute, AttributeKey},
+        catalog::Catalog,
+    },
     quorum::RecordedGrants,
     settings::Settings,
     types::{Duration, Epoch, Grant, Instant, Networks, NodeId, NodeName, Path, ServiceName, Slot, ViewId},
@@ -64,8 +70,8 @@ pub use fencer::DeviceCheck;
 use member::Member;
 pub use member::{FenceEvent, FenceWork};
 pub use primary::{
-    Absences, Conditions, DutySupport, FenceStage, NodeFencing, RETURN_TIME, Tickets, failover_times, fence_waits,
-    freeze_warning, runner_releases, storage_warning,
+    Absences, Conditions, DutySupport, FenceStage, NodeFencing, RETURN_TIME, SwitchoverPlan, Tickets, failover_times,
+    fence_waits, freeze_warning, runner_releases, storage_warning,
 };
 use primary::{Outbox, Primary};
 
@@ -398,6 +404,12 @@ impl Recovery {
                 return Err(DirectiveError::NotLeader);
             }
             Directive::ShutDown => primary.shut_down(now),
+            Directive::SwitchOver(request) => primary.switch_over(now, &request)?,
+            Directive::Move(slot, node) if slot.service.is_role() => {
+                let from = primary.placement.units.iter().find(|(other, _)| *other == slot).map(|(_, at)| at.clone());
+                primary
+                    .switch_over(now, &Switchover { service: slot.service, from, to: Some(node), is_forced: false })?
+            }
             Directive::Move(slot, node) => {
                 primary.check_move(&slot, &node)?;
                 check_start(primary, &slot.service)?;
@@ -519,6 +531,26 @@ impl Recovery {
     #[must_use]
     pub fn forecast(&self, scenario: &ForecastScenario) -> Option<Vec<PlannedChange>> {
         self.primary.as_ref().map(|primary| primary.forecast(scenario))
+    }
+
+    /// Returns the plan of a switchover.
+    ///
+    /// # Errors
+    /// [`DirectiveError`] says why the switchover would be refused.
+    pub fn plan_switchover(&self, request: &Switchover) -> Result<SwitchoverPlan, DirectiveError> {
+        self.primary.as_ref().ok_or(DirectiveError::NotLeader)?.plan_switchover(request)
+    }
+
+    /// Returns the attributes that are valid now; none if this node is not the primary.
+    #[must_use]
+    pub fn attributes(&self) -> Option<impl Iterator<Item = (&AttributeKey, &Attribute)>> {
+        self.primary.as_ref().map(Primary::attributes)
+    }
+
+    /// Returns the machine number of a member; none unless this node is the primary, and has the member's report.
+    #[must_use]
+    pub fn machine_of(&self, node: &NodeName) -> Option<u64> {
+        self.primary.as_ref()?.machine_of(node)
     }
 
     /// Returns the instances that would stop if the scenario ended quorum; none if this node is not the primary.

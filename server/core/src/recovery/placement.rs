@@ -14,7 +14,7 @@ use alloc::{
     vec::Vec,
 };
 
-pub use self::obstacle::Obstacle;
+pub use self::obstacle::{Eligibility, Obstacle};
 use crate::{
     database::catalog::Catalog,
     types::{
@@ -82,6 +82,8 @@ pub struct PlacementFacts {
     pub in_grace: BTreeSet<(ServiceName, NodeName)>,
     /// Whether quorum ends when the leaving members are gone.
     pub quorum_ends: bool,
+    /// For each promoted role, the nodes with a ready replica.
+    pub eligibility: BTreeMap<(ServiceName, NodeName), Eligibility>,
 }
 
 /// The result of placement: where each instance is to run.
@@ -112,7 +114,8 @@ pub fn place(catalog: &Catalog, levels: &BTreeMap<ServiceName, u32>, facts: &Pla
     }
     let mut followers: BTreeMap<&ServiceName, Vec<&Service>> = BTreeMap::new();
     for service in &order {
-        if let Some(with) = &service.placement.with {
+        // A replica stays where it is, however its promotion ends.
+        if let Some(with) = service.placement.with.as_ref().filter(|_| !service.name.is_role()) {
             followers.entry(with).or_default().push(service);
         }
     }

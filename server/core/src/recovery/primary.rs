@@ -17,12 +17,13 @@
 //! The primary keeps no plan: after each change it evaluates everything that it knows, and orders what must run *now*.
 //! So failures, moves, new definitions and new members are one case, and a new primary needs only the members' reports.
 //! It leads for one *grant* of quorum. A *unit* is an instance on a node. Modules define the other terms: `duties`
-//! (duty, proof), `probes` (probe, stray, suspect), and `tickets` (seat, ticket).
+//! (duty, proof), `probes` (probe, stray, suspect), `roles` (replica, election), and `tickets` (seat, ticket).
 
 mod admission;
 mod conflicts;
 mod departures;
 mod duties;
+mod elections;
 mod facts;
 mod failback;
 mod fence_status;
@@ -33,9 +34,11 @@ mod orders;
 mod outages;
 mod probes;
 mod records;
+mod roles;
 mod rolling;
 mod starts;
 mod survey;
+mod switchover;
 mod ticket_records;
 mod tickets;
 
@@ -47,7 +50,7 @@ use alloc::{
 };
 
 use self::{
-    conflicts::UsageIndex, departures::TicketHandover, facts::Failure, outages::Outages, probes::Probes,
+    conflicts::UsageIndex, departures::TicketHandover, facts::Failure, outages::Outages, probes::Probes, roles::Roles,
     rolling::Rollouts,
 };
 pub use self::{
@@ -55,6 +58,7 @@ pub use self::{
     fence_status::{FenceStage, NodeFencing, freeze_warning, storage_warning},
     fencing::{Absences, Conditions, DutySupport, RETURN_TIME},
     forecast::{failover_times, fence_waits},
+    switchover::SwitchoverPlan,
     tickets::Tickets,
 };
 use super::{
@@ -148,6 +152,7 @@ pub struct Primary {
     /// Whether the whole cluster shuts down.
     pub(super) shuts_down: bool,
     ticket_handover: TicketHandover,
+    roles: Roles,
 }
 
 /// The primary's record of a member.
@@ -238,6 +243,7 @@ impl Primary {
             stopping_members: BTreeSet::new(),
             shuts_down: false,
             ticket_handover: TicketHandover::None,
+            roles: Roles::default(),
         }
     }
 
@@ -359,6 +365,7 @@ impl Primary {
         }
         self.update_outage_grace(now);
         self.update_strays();
+        self.end_elections(now);
         self.update_placement();
         self.update_probes();
         self.rollouts = self.find_rollouts();
@@ -373,6 +380,7 @@ impl Primary {
         let ending = self.units_to_stop();
         self.update_duties(&ending);
         self.update_suspects();
+        self.update_roles(now, &ending);
         let (ending, stop_time) = (self.plan_stops(ending), self.stop_time());
         let orders: Vec<_> =
             self.members.keys().map(|name| (name.clone(), self.orders_for(name, &ending, stop_time))).collect();

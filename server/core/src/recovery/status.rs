@@ -61,6 +61,21 @@ pub struct RecoveryStatus {
     pub warnings: Vec<String>,
     /// Whether the whole cluster shuts down.
     pub shuts_down: bool,
+    /// The running instances of the services with a promoted role.
+    pub replicas: Vec<ReplicaStatus>,
+}
+
+/// Status of an instance of a service with a promoted role.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ReplicaStatus {
+    /// The service.
+    pub service: ServiceName,
+    /// The node.
+    pub node: NodeName,
+    /// Whether the instance is promoted.
+    pub is_promoted: bool,
+    /// Its score.
+    pub score: Option<i64>,
 }
 
 /// Status of a member.
@@ -151,6 +166,7 @@ impl Primary {
             fencing: self.fence_status(),
             warnings: services.values().filter_map(|service| storage_warning(&self.catalog, service)).collect(),
             shuts_down: self.shuts_down,
+            replicas: self.replica_statuses(),
         }
     }
 
@@ -208,6 +224,11 @@ impl Primary {
                     Some(failed) => alloc::format!("runs on unchanged, since {failed:?} is not ready"),
                     None => String::from("waits for its turn in a rolling change"),
                 }
+            }
+            _ if !report.state.is_live()
+                && let Some(reason) = self.election_wait(slot, node) =>
+            {
+                reason
             }
             (Some(duty), Some(path))
                 if duty.kind == DutyKind::Manual && !self.members.contains_key(&duty.holder.name) =>

@@ -323,6 +323,8 @@ impl Cluster {
             }
             ProcessOrder::Dependents { .. }
             | ProcessOrder::StopTimeout { .. }
+            | ProcessOrder::Notify { .. }
+            | ProcessOrder::Demote { .. }
             | ProcessOrder::RequireFencing { .. } => {}
             ProcessOrder::Freeze { slot, .. } => self.log.push(alloc::format!("{host}: freeze {slot}")),
             ProcessOrder::Thaw { slot, .. } => self.log.push(alloc::format!("{host}: thaw {slot}")),

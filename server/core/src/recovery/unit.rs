@@ -15,7 +15,7 @@ use alloc::{format, string::String, sync::Arc, vec::Vec};
 
 use crate::{
     types::{Duration, Instant, Slot, Token, service::Service},
-    wire::{Guard, UnitReport, UnitSafety, UnitState},
+    wire::{Guard, ReplicaReport, UnitReport, UnitSafety, UnitState},
 };
 
 /// Maximum length of the stored reason of an instance, in bytes.
@@ -90,6 +90,8 @@ pub struct Unit {
     pub is_adoption: bool,
     /// The dependents that the runner knows.
     pub dependents: Vec<Slot>,
+    /// For a service with a promoted role: the state of this run as a replica.
+    pub replica: ReplicaReport,
 }
 
 /// The order for an instance.
@@ -143,6 +145,7 @@ impl Unit {
             retry_end: None,
             is_adoption: false,
             dependents: Vec::new(),
+            replica: ReplicaReport::default(),
             service,
             generation,
             level,

@@ -8,12 +8,13 @@ use core::{fmt, ops::BitOr};
 pub struct Features(pub u64);
 
 /// The features of this release and their names. A bit and its name never change, and are never reused.
-const FEATURE_NAMES: [(Features, &str); 5] = [
+const FEATURE_NAMES: [(Features, &str); 6] = [
     (Features::ACCESS_RULES, "access-rules"),
     (Features::TICKETS, "tickets"),
     (Features::VALUE_HISTORY, "value-history"),
     (Features::DAEMON_OPTIONS, "daemon-options"),
     (Features::FENCING, "fencing"),
+    (Features::ROLES, "roles"),
 ];
 
 impl Features {
@@ -27,6 +28,8 @@ impl Features {
     pub const DAEMON_OPTIONS: Self = Self(1 << 3);
     /// Fence devices, duties and rollbacks. An agent without it would start instances that may still run elsewhere.
     pub const FENCING: Self = Self(1 << 4);
+    /// Promoted roles and attributes. An agent without it would run the instances without any role.
+    pub const ROLES: Self = Self(1 << 5);
 
     /// All features of this release.
     #[must_use]

@@ -99,6 +99,37 @@ name! {
     ServiceName
 }
 
+/// Suffix that turns the name of a service into that of its promoted role.
+const ROLE_SUFFIX: &str = ":promoted";
+
+impl ServiceName {
+    /// Parses the name of a service, or that of its promoted role: `db` or `db:promoted`.
+    ///
+    /// # Errors
+    /// [`NameError`] if the text is neither.
+    pub fn or_role(text: &str) -> Result<Self, NameError> {
+        text.strip_suffix(ROLE_SUFFIX).map_or_else(|| Self::new(text), |name| Ok(Self::new(name)?.role()))
+    }
+
+    /// Returns the name of this service's promoted role.
+    #[must_use]
+    pub fn role(&self) -> Self {
+        Self(Arc::from([self.without_role(), ROLE_SUFFIX].concat()))
+    }
+
+    /// Returns whether this is the name of a promoted role.
+    #[must_use]
+    pub fn is_role(&self) -> bool {
+        self.0.ends_with(ROLE_SUFFIX)
+    }
+
+    /// Returns the name of the service that this name, or the role with this name, belongs to.
+    #[must_use]
+    pub fn without_role(&self) -> &str {
+        self.0.strip_suffix(ROLE_SUFFIX).unwrap_or(&self.0)
+    }
+}
+
 name! {
     /// Name of a fence device; same form as a [`NodeName`].
     DeviceName

@@ -110,8 +110,33 @@ pub struct Service {
     pub stop_timeout: Duration,
     /// Restart policy after a failure.
     pub restart: Restart,
+    /// The part that the service has in a promotion.
+    pub promotion: Promotion,
     /// Encoded description of how to run the service. Only the agent decodes it.
     pub body: Arc<[u8]>,
+}
+
+/// The part that a service has in a promotion. The catalog holds a promoted role as a service of its own, which requires
+/// its replicas and is placed with them. The role starts with a promotion, and stops with a demotion.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub enum Promotion {
+    /// The service has no role.
+    #[default]
+    None,
+    /// The instances are *replicas*, some of which get this role.
+    Replicas(Arc<Service>),
+    /// The service is the role of another one.
+    Role(RoleRules),
+}
+
+/// The conditions of a promotion.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub struct RoleRules {
+    /// Number of replicas that must be ready.
+    pub min_ready: u32,
+    /// Whether a command measures the scores. They then say how much data a replica has, so a lower one can catch up.
+    /// Otherwise they are ranks that a resource agent stores as attributes.
+    pub has_score_command: bool,
 }
 
 /// Protection against a second copy, beyond the exclusive name.
@@ -218,6 +243,19 @@ pub struct Restart {
 }
 
 impl Service {
+    /// Returns the promoted role of a service whose instances are replicas.
+    #[must_use]
+    pub fn role(&self) -> Option<&Arc<Self>> {
+        if let Promotion::Replicas(role) = &self.promotion { Some(role) } else { None }
+    }
+
+    /// Returns, for a promoted role, the service of its replicas and the conditions of a promotion.
+    #[must_use]
+    pub fn as_role(&self) -> Option<(&ServiceName, RoleRules)> {
+        let Promotion::Role(rules) = self.promotion else { return None };
+        Some((self.placement.with.as_ref()?, rules))
+    }
+
     /// Returns whether the service is storage: a known kind of storage, or any service that requires fencing itself.
     #[must_use]
     pub fn is_storage(&self) -> bool {
@@ -231,7 +269,9 @@ impl Service {
             let Self { without_quorum, grace, loss_timeout, failover, in_transition, task, .. } = *service;
             (service.is_exclusive(), without_quorum, grace, loss_timeout, failover, in_transition, task)
         };
-        fixed_fields(self) == fixed_fields(other) && self.ticket == other.ticket
+        fixed_fields(self) == fixed_fields(other)
+            && self.ticket == other.ticket
+            && self.role().is_some() == other.role().is_some()
     }
 
     /// Whether two definitions are equal, whatever their revisions.

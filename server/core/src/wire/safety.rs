@@ -9,7 +9,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::SiteState;
+use super::{ReplicaReport, RoleOrders, SiteState};
 use crate::types::{
     Duration, Identity, NodeId, NodeName, ServiceName, Slot,
     fencing::{Device, WatchdogTerm},
@@ -82,6 +82,8 @@ pub struct NodeSafety {
     pub maintenance_revision: u64,
     /// In a cluster of clusters: the state of the cluster that the member represents.
     pub site: Option<Arc<SiteState>>,
+    /// Its live instances of services with a promoted role.
+    pub replicas: BTreeMap<ServiceName, ReplicaReport>,
 }
 
 impl NodeSafety {
@@ -127,6 +129,8 @@ pub struct NodeOrders {
     pub maintenance_revision: u64,
     /// Whether the member is in maintenance. It then repeats its probes of storage.
     pub in_maintenance: bool,
+    /// The orders for its instances of services with a promoted role.
+    pub roles: BTreeMap<ServiceName, RoleOrders>,
 }
 
 /// One call of a fence agent, the program that operates a fence device.

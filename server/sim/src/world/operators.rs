@@ -448,6 +448,7 @@ fn draw_service(rng: &mut Rng, number: usize, lower: &[ServiceName], hosts: usiz
         start_timeout: rng.duration(ms(500), ms(1500)),
         stop_timeout: rng.duration(ms(100), ms(2500)),
         restart,
+        promotion: <_>::default(),
         body: Arc::default(),
     })
 }

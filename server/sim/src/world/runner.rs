@@ -14,6 +14,7 @@
 
 mod check;
 mod leftover;
+pub(super) mod roles;
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -39,6 +40,8 @@ const FIRST_TICKET: u64 = 1 << 62;
 const MAX_KILL_TIME: Duration = Duration::from_millis(20);
 /// The delay of a maintenance order from the agent to a runner.
 const ORDER_DELAY: Duration = Duration::from_millis(30);
+/// The delay of a report from a runner to its agent. It is fixed, which keeps the reports in order.
+const REPORT_DELAY: Duration = Duration::from_micros(500);
 
 /// All runners and their processes.
 #[derive(Clone, Debug)]
@@ -197,7 +200,8 @@ impl World {
             return orders.push((host, order));
         }
         match order {
-            ProcessOrder::Launch { slot, run, service, generation, level, token, epoch, .. } => {
+            ProcessOrder::Launch { slot, run, service, generation, level, token, epoch, promoted, .. } => {
+                self.prepare_replica(host, &service, &promoted);
                 let launch = Launch { host, slot: slot.clone(), service: service.clone(), token, epoch };
                 self.launch(launch, run, (generation, level));
                 self.fire_launch_triggers(host);
@@ -205,6 +209,7 @@ impl World {
             ProcessOrder::Stop { slot, run, timeout: within } => {
                 let now = self.hosts[host].now(self.time).at;
                 if let Some(at) = self.find_process(host, &slot, run) {
+                    self.check_demotion(host, at, within);
                     self.runners.processes[host][at].stop_ordered = true;
                     self.check.recovery.stopped(host, &slot);
                     self.stop_process(host, at, now + within);
@@ -234,6 +239,10 @@ impl World {
                     self.schedule(self.time + ORDER_DELAY, SimEvent::Process { host, number, step });
                 }
             }
+            ProcessOrder::Notify { slot, run, notification } => {
+                self.order_replica(host, &slot, run, Some(&notification))
+            }
+            ProcessOrder::Demote { slot, run } => self.order_replica(host, &slot, run, None),
             ProcessOrder::Signal { .. }
             | ProcessOrder::Probe { .. }
             | ProcessOrder::StopStray { .. }
@@ -279,6 +288,7 @@ impl World {
             let message = format!("n{host} starts {slot} while its process of an earlier run is there");
             return self.fail("process", message);
         }
+        self.check_role_launch(&launch);
         let ms = Duration::from_millis;
         let behavior = self.runners.behavior(&service, host);
         let limit = service.start_timeout;
@@ -314,6 +324,7 @@ impl World {
         let rng = &mut self.runners.rng;
         let ready_after = rng.duration(ms(5), ms(300)).min(limit / 2);
         let steps = match behavior {
+            _ if slot.service.is_role() => self.promote(host),
             Behavior::Healthy => vec![(ready_after, ProcessStep::Ready)],
             Behavior::Slow => vec![(rng.duration(ms(100), limit + limit / 8), ProcessStep::Ready)],
             Behavior::Hangs => vec![],
@@ -387,6 +398,7 @@ impl World {
                 process.ready = true;
                 let (slot, version) = (process.slot.clone(), process.service.version);
                 self.check.recovery.on_ready(host, &slot, version);
+                self.on_role_ready(host, at);
                 self.report_process(host, at, ProcessEventKind::Ready);
             }
             ProcessStep::Unhealthy if !process.is_stopping && !self.runners.faults_ended => {
@@ -471,6 +483,7 @@ impl World {
         let process = self.runners.processes[host].remove(at);
         self.runners.ended += 1;
         self.log(|| format!("n{host}: {} of run {} is gone: {reason}", process.slot, process.run));
+        self.on_role_exit(host, &process, reason == "killed");
         let is_alone = self.hosts[host].node.is_none() || self.hosts[host].starts != process.start;
         if let Some(request) = process.end_request.filter(|_| is_alone) {
             let after = self.runners.rng.duration(Duration::from_millis(5), Duration::from_millis(300));
@@ -507,9 +520,7 @@ impl World {
             self.check.recovery.failed(host, &slot);
         }
         let event = Event::Process(ProcessEvent { slot, run, kind });
-        // A fixed delay keeps the reports in order.
-        let after = Duration::from_micros(500);
-        self.schedule(self.time + after, SimEvent::Core { host, start, event });
+        self.schedule(self.time + REPORT_DELAY, SimEvent::Core { host, start, event });
     }
 
     /// Renews the rights of a host's processes, as the agent does after each step.

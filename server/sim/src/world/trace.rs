@@ -42,6 +42,8 @@ pub(super) fn describe_order(order: &ProcessOrder) -> String {
         ProcessOrder::RequireFencing { slot } => format!("requires fencing for {slot}"),
         ProcessOrder::Dependents { slot, dependents, .. } => format!("has {slot} end after {dependents:?}"),
         ProcessOrder::StopTimeout { slot, timeout, .. } => format!("gives {slot} {timeout:?} to stop"),
+        ProcessOrder::Notify { slot, notification, .. } => format!("notifies {slot}: {notification:?}"),
+        ProcessOrder::Demote { slot, run } => format!("demotes {slot}, run {run}"),
         ProcessOrder::Signal { slot, run } => format!("signals {slot}, run {run}"),
     }
 }

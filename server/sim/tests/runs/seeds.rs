@@ -234,6 +234,10 @@ const REGRESSIONS: &[(u64, RunConfig)] = &[
     (29_101_756, TICKETS),
     // The checker waited for the new definition of an instance in maintenance (R1).
     (50_211, SERVICES),
+    // With two promoted replicas, the newest score always seemed the best, and no election ended (P6).
+    (1, RunConfig::ROLES),
+    // A changed attribute did not reach the primary (P4).
+    (2, RunConfig::ROLES),
 ];
 
 const SMALL: RunConfig = RunConfig::SMALL;
@@ -282,6 +286,11 @@ fn long_regression_seeds_pass() {
 fn first_seed_of_each_config_passes() {
     let first: Vec<_> = checked_runs().into_iter().filter(|(seed, _)| *seed == 1).collect();
     run_all(&first);
+}
+
+#[test]
+fn p1_to_p6_hold_in_runs_with_roles() {
+    run_all(&Vec::from_iter((1..=40).map(|seed| (seed, RunConfig::ROLES))));
 }
 
 #[test]

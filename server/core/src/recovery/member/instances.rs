@@ -69,6 +69,9 @@ impl Member {
             ProcessEventKind::Probe(result) => self.on_probe(now, slot, result, out),
             ProcessEventKind::ProbeOutdated => self.probe_again(&slot.service, out),
             ProcessEventKind::ProbeFailed(reason) => self.on_probe_failure(slot, reason, out),
+            kind @ (ProcessEventKind::Score(_) | ProcessEventKind::Notified | ProcessEventKind::WrongRole(_)) => {
+                self.on_replica_event(now, &ProcessEvent { slot, run, kind }, out);
+            }
             kind => {
                 let has_ended = matches!(kind, ProcessEventKind::Exited(_) | ProcessEventKind::RightExpired);
                 self.on_run_event(now, ProcessEvent { slot, run, kind }, out);
@@ -185,6 +188,9 @@ impl Member {
             | ProcessEventKind::Probe(_)
             | ProcessEventKind::ProbeFailed(_)
             | ProcessEventKind::ProbeOutdated
+            | ProcessEventKind::Score(_)
+            | ProcessEventKind::Notified
+            | ProcessEventKind::WrongRole(_)
             | ProcessEventKind::CannotRun(_) => {}
         }
         let has_failed = |unit: &&Unit| was_live && matches!(unit.state, State::Backoff(_) | State::Failed(_));
@@ -254,6 +260,7 @@ impl Member {
         let has_name = !exclusive || self.claims.token(slot).is_some() && are_names_synced;
         let may_begin = self.may_begin(unit, now);
         match (desired, state) {
+            (DesiredState::Stop, State::Ready) if self.has_followers(slot) => {}
             (DesiredState::Stop, State::Stray | State::Starting(_) | State::Ready | State::Frozen) => {
                 let timeout = unit.service.stop_timeout;
                 self.stop(now, slot, timeout, false, out);
@@ -318,6 +325,7 @@ impl Member {
         if unit.guard.needs_duty && !unit.has_duty() || self.probing.contains_key(&slot.service) {
             return;
         }
+        let Some(promoted) = self.begin_replica_or_role(slot) else { return };
         let Some(unit) = self.units.get_mut(slot) else { return };
         self.last_run += 1;
         unit.is_adoption = unit.state == State::Stray;
@@ -339,6 +347,7 @@ impl Member {
             token: self.leases.token(&unit.service, self.claims.token(slot)),
             epoch: self.primary.as_ref().map_or(self.void_epoch, |(epoch, _)| *epoch),
             requires_fencing: unit.guard.watchdog,
+            promoted,
         }));
         if unit.service.placement.with.is_some() {
             self.send_dependents(out);

@@ -47,6 +47,13 @@ impl Member {
         })
     }
 
+    /// Returns whether an instance is a promoted role with a service beside it that has yet to end (P3). The primary
+    /// does not wait for one that has failed before, or whose start it has not heard of.
+    pub(super) fn has_followers(&self, slot: &Slot) -> bool {
+        slot.service.is_role()
+            && self.dependents(slot).any(|unit| unit.service.placement.with.as_ref() == Some(&slot.service))
+    }
+
     /// Returns the services before an instance in its group, by the definitions with which they run here.
     pub(super) fn earlier_in_group<'a>(&'a self, unit: &'a Unit) -> impl Iterator<Item = &'a ServiceName> {
         let earlier = |name: &&ServiceName| {

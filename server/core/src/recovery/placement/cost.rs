@@ -7,7 +7,7 @@ use core::{cmp::Reverse, hash::Hasher};
 
 use siphasher::sip::SipHasher13;
 
-use super::{PlacementFacts, PlacementHost, Placer, of_service};
+use super::{Eligibility, PlacementFacts, PlacementHost, Placer, of_service};
 use crate::{
     types::{NodeName, ServiceName, Slot, service::Service},
     wire::SiteProblem,
@@ -21,6 +21,9 @@ type FailureRank = (bool, u64);
 struct Cost {
     /// Whether no operator wants the instance on this node.
     is_not_requested: bool,
+    /// For a promoted role: whether it would have to move here, and the score of the replica. Nothing else outweighs a
+    /// score, since a lower one may lose data.
+    role: (bool, Reverse<i64>),
     /// The highest rank among the rivals that would have to leave; none if there are none (U1). Higher is placed first.
     displaced_rank: Option<usize>,
     /// Whether a direct or indirect requirement is down on this node (U2).
@@ -75,7 +78,9 @@ impl Placer<'_> {
         hosts: Vec<&'s PlacementHost>,
     ) -> Option<&'s PlacementHost> {
         let mut candidates = hosts.into_iter().map(|host| (self.cost(service, count, host), host)).collect();
-        self.drop_useless_moves(service, &mut candidates);
+        if !service.name.is_role() {
+            self.drop_useless_moves(service, &mut candidates);
+        }
         rank_by_latest_failure(&mut candidates);
         candidates.into_iter().min_by_key(|(cost, _)| *cost).map(|(_, host)| host)
     }
@@ -112,6 +117,11 @@ impl Placer<'_> {
         let preferred = placement.preferred.iter().position(|name| *name == host.name);
         Cost {
             is_not_requested: !is_move_target && !self.is_immobile(service, host),
+            role: match self.facts.eligibility.get(&(service.name.clone(), host.name.clone())) {
+                Some(Eligibility::Promoted) => (!runs, Reverse(0)),
+                Some(Eligibility::Score(score)) => (true, Reverse(*score)),
+                _ => (false, Reverse(0)),
+            },
             displaced_rank: self.displaced_rank(service, host, runs),
             misses_requirement: self.lacks_requirement(service, &host.name),
             health: match self.facts.site_problems.get(&(service.name.clone(), host.name.clone())) {
@@ -122,7 +132,7 @@ impl Placer<'_> {
             },
             failure: self.facts.failed.get(&(service.name.clone(), host.name.clone())).copied().unwrap_or_default(),
             group: self.group_cost(&service.name, host),
-            breaks_keep: placement.keep && !runs,
+            breaks_keep: placement.keep && !runs && !service.name.is_role(),
             preference: preferred.unwrap_or(placement.preferred.len()),
             domain_count: placement.spread.as_ref().map_or(0, |key| self.count_in_domain(service, key, host)),
             is_move: !runs,

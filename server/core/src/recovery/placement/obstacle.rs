@@ -50,6 +50,30 @@ pub enum Obstacle {
     Unlisted,
     /// The site must not get the ticket, for this reason.
     Site(String),
+    /// The role has no ready replica on the node.
+    NoReplica,
+    /// The replica on the node has no score.
+    NoScore,
+    /// The replica on the node has this negative score.
+    NegativeScore(i64),
+    /// A promotion needs more ready replicas.
+    TooFewReplicas {
+        /// Their number.
+        ready: usize,
+        /// The minimum.
+        needed: u32,
+    },
+}
+
+/// The fitness of a replica for its promoted role.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub enum Eligibility {
+    /// The replica has the role, and keeps it whatever the other scores are (P5).
+    Promoted,
+    /// The replica can be promoted, and has this score.
+    Score(i64),
+    /// The replica cannot be promoted.
+    Barred(Obstacle),
 }
 
 impl fmt::Display for Obstacle {
@@ -79,6 +103,12 @@ impl fmt::Display for Obstacle {
             Self::Ticket(ticket) => write!(f, "this cluster does not have the ticket {ticket}"),
             Self::Unlisted => f.write_str("not among the nodes of the service"),
             Self::Site(reason) => f.write_str(reason),
+            Self::NoReplica => f.write_str("its instance there is not ready"),
+            Self::NoScore => f.write_str("its instance there has no score"),
+            Self::NegativeScore(score) => write!(f, "its instance there has the negative score {score}"),
+            Self::TooFewReplicas { ready, needed } => {
+                write!(f, "promoted.min_ready needs {needed} ready instances, but the cluster has {ready}")
+            }
         }
     }
 }
@@ -125,6 +155,13 @@ impl Placer<'_> {
         }
         if let Some(with) = placement.with.as_ref().filter(|with| !self.is_placed_on(with, host)) {
             return Some(Obstacle::MissingColocated(with.clone()));
+        }
+        if service.name.is_role() {
+            match self.facts.eligibility.get(&(service.name.clone(), host.name.clone())) {
+                None => return Some(Obstacle::NoReplica),
+                Some(Eligibility::Barred(obstacle)) => return Some(obstacle.clone()),
+                Some(Eligibility::Promoted | Eligibility::Score(_)) => {}
+            }
         }
         let apart = self
             .anti_affinities(service)

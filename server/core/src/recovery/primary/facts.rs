@@ -107,6 +107,7 @@ impl Primary {
         self.add_record_facts(&mut facts);
         self.prefer_strays(&mut facts);
         self.add_site_facts(&mut facts);
+        self.add_role_facts(&mut facts);
         // Nothing is started in maintenance, so decisions about instances that do not run there are dropped.
         let is_live_or_finished =
             |(slot, node): &(Slot, NodeName)| self.is_live_on(slot, node) || self.catalog.is_finished(slot, node);

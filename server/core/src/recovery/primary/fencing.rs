@@ -271,7 +271,7 @@ impl Primary {
     /// Does the periodic work of one heartbeat. `can_record` says that no earlier record is in flight to the log.
     pub fn on_timer(&mut self, now: Instant, conditions: Conditions, can_record: bool) -> Outbox {
         let mut outbox = Outbox::new();
-        if self.update_outage_grace(now) || self.conditions != conditions {
+        if self.update_outage_grace(now) || self.conditions != conditions || self.roles.is_due(now) {
             self.conditions = conditions;
             outbox = self.reconcile(now);
         }

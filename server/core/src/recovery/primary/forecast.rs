@@ -82,6 +82,7 @@ impl Primary {
         catalog.fencing.duties.retain(|_, duty| !scenario.gone.contains(&duty.holder.name));
         let mut simulated = Self { rollouts: <_>::default(), ..self.clone() };
         simulated.set_catalog(Arc::new(catalog));
+        simulated.roles.assumes_replicas = scenario.catalog.is_some();
         simulated.members.retain(|node, _| !scenario.gone.contains(node));
         simulated.placement.units.retain(|(_, node)| !scenario.gone.contains(node));
         simulated.update_placement();
@@ -245,7 +246,7 @@ impl Primary {
     }
 
     /// Returns the instances that restart in place with an unchanged definition, or whose restart must wait or fails.
-    fn forecast_restarts(mut self, has_transition: bool) -> Vec<PlannedChange> {
+    pub(super) fn forecast_restarts(mut self, has_transition: bool) -> Vec<PlannedChange> {
         let services = self
             .catalog
             .services
@@ -297,7 +298,11 @@ impl Primary {
 }
 
 /// Returns the moves, starts and stops that lead from one placement to another.
-fn placement_diff(current: &TargetPlacement, future: &TargetPlacement, catalog: &Catalog) -> Vec<PlannedChange> {
+pub(super) fn placement_diff(
+    current: &TargetPlacement,
+    future: &TargetPlacement,
+    catalog: &Catalog,
+) -> Vec<PlannedChange> {
     let mut changes = Vec::new();
     let mut added: BTreeSet<&(Slot, NodeName)> = future.units.difference(&current.units).collect();
     for (slot, from) in current.units.difference(&future.units) {

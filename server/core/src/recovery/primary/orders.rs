@@ -216,6 +216,7 @@ impl Primary {
         let is_defined = self.catalog.services.contains_key(&unit.slot.service);
         let dependent_level = plan.dependent_levels.get(&unit.slot.service).copied().max(plan.barrier);
         plan.pins.contains(&(&unit.slot.service, node))
+            || self.is_handing_over(unit, node, &plan.units)
             || Some(unit.level) < if is_defined { dependent_level } else { plan.max_level }
     }
 
@@ -227,6 +228,7 @@ impl Primary {
             && !self.rollouts.delays(service, slot, node)
             && service.requires.iter().all(|dependency| self.is_available(dependency, node, ending))
             && !self.awaits_earlier_starts(service, slot, node)
+            && !self.awaits_notifications(service)
             && !self.lacks_storage(service, node, ending)
             && self.epoch >= self.least_epoch
     }
@@ -320,6 +322,7 @@ impl Primary {
         let probes = self.probes.orders.get(node).cloned().unwrap_or_default();
         let has_records = self.catalog.unsupervised.iter().any(|(_, at)| at == node);
         let node = Box::new(NodeOrders {
+            roles: self.role_orders(&units),
             stop_timeouts: services.map(|service| (service.name.clone(), service.stop_timeout)).collect(),
             fenced_resources: self.fenced_resources(member, &probes),
             probes,

@@ -202,7 +202,9 @@ impl Primary {
         let due = units.iter().filter(|(unit, node)| self.is_due(service, unit, node));
         let mut due: Vec<_> = due.map(|(unit, node)| (unit.slot.clone(), (*node).clone())).collect();
         // Instances without a new place go last, so that they serve while the others move.
-        due.sort_by_key(|(slot, _)| self.placement.unplaced.contains_key(slot));
+        // So does a promoted one: a broken change then halts before it.
+        let is_promoted = |node: &NodeName| self.replica(&service.name, node).is_some_and(|state| state.was_promoted);
+        due.sort_by_key(|(slot, node)| (is_promoted(node), self.placement.unplaced.contains_key(slot)));
         // Instances in maintenance are not due, but must still remember the failure.
         let failed_change = self.failed_change(service, units);
         if !due.is_empty() || units.iter().any(|(unit, _)| unit.state == UnitState::Ready && !self.is_current(unit)) {

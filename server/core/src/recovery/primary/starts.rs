@@ -14,15 +14,18 @@ use crate::{
 
 impl Primary {
     /// Returns whether a new instance waits for services that are starting. A failed instance waits only for its group
-    /// (U2).
+    /// (U2). A role always waits for its replicas.
     pub(super) fn awaits_earlier_starts(&self, service: &Service, slot: &Slot, node: &NodeName) -> bool {
-        if self.unit(slot, node).is_some_and(|unit| unit.state.is_live() || unit.tries > 0) {
+        if self.unit(slot, node).is_some_and(|unit| unit.state.is_live() || unit.tries > 0 && !slot.service.is_role()) {
             return false;
         }
         let is_unsettled = |dependency: &ServiceName| self.unsettled.contains(dependency);
         let has_failed = || self.failures.keys().any(|(name, _)| *name == service.name);
         let awaits_level = service.level > 0 && self.unsettled.iter().any(|other| self.level_of(other) < service.level);
-        service.placement.with.iter().any(is_unsettled)
+        // A role waits for starting replicas, since they may have more data. None has more than the former holder.
+        let has_former_holder =
+            service.as_role().is_some_and(|(replicas, _)| !self.former_holders(replicas).is_empty());
+        !has_former_holder && service.placement.with.iter().any(is_unsettled)
             || (awaits_level || service.after.iter().any(is_unsettled)) && !has_failed()
     }
 

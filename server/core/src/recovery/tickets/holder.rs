@@ -152,6 +152,8 @@ impl TicketHolder {
             ProcessOrder::Freeze { .. }
             | ProcessOrder::Thaw { .. }
             | ProcessOrder::Signal { .. }
+            | ProcessOrder::Notify { .. }
+            | ProcessOrder::Demote { .. }
             | ProcessOrder::Probe { .. }
             | ProcessOrder::StopStray { .. }
             | ProcessOrder::RequireFencing { .. }

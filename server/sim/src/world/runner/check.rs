@@ -33,7 +33,8 @@ impl World {
     /// Checks that a process is stopped after its dependents, and with its full timeout (U7). The model has no stop
     /// order without an agent.
     pub(super) fn check_stop(&mut self, host: usize, at: usize, within: Duration) {
-        let (all, is_checked) = (&self.runners.processes[host], self.runners.is_scripted && !self.fencing.is_active);
+        let is_checked = self.runners.is_scripted && !self.fencing.is_active && !self.roles.is_active();
+        let all = &self.runners.processes[host];
         let Process { slot, service, .. } = &all[at];
         let dependent = all.iter().find(|other| other.service.requires.contains(&slot.service));
         let disks = service.body.strip_prefix(DISK).filter(|_| within >= service.stop_timeout).unwrap_or_default();
@@ -51,7 +52,7 @@ impl World {
 
     /// Whether a process does work. On a machine that woke up too late, work before the runner acts does not count:
     /// only the fencing token guards against that.
-    fn is_working(&self, host: usize, process: &Process) -> bool {
+    pub(super) fn is_working(&self, host: usize, process: &Process) -> bool {
         !process.frozen && !process.is_overdue && !self.hosts[host].suspended
     }
 

@@ -88,6 +88,7 @@ impl World {
                 self.schedule(self.time, SimEvent::Process { host, number, step: ProcessStep::CheckDeadline });
             }
         }
+        self.check_promoted_count();
         for slot in slots {
             self.check_single(host, &slot);
         }

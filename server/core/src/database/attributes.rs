@@ -1,0 +1,156 @@
+//! Attributes: small values that resource agents share, such as their promotion scores. An attribute belongs to the
+//! cluster or to a node. That of a node lasts for ever, or until its machine boots again.
+
+use alloc::{collections::BTreeMap, format, string::String, sync::Arc};
+
+use crate::types::{NodeName, ServiceName};
+
+/// Maximum size of all attributes, in bytes (L1).
+pub const MAX_TOTAL_BYTES: usize = 1024 * 1024;
+/// Maximum size of a name, in bytes.
+pub const MAX_NAME_BYTES: usize = 256;
+/// Maximum size of a value, in bytes.
+pub const MAX_VALUE_BYTES: usize = 4096;
+/// Size of an attribute without its name and its value. It covers the name of a node.
+const OVERHEAD_BYTES: usize = 96;
+/// The score that resource agents write as `INFINITY`.
+const INFINITY: i64 = 1_000_000;
+
+/// The identity of an attribute.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub struct AttributeKey {
+    /// The name.
+    pub name: String,
+    /// The node; none for the cluster.
+    pub node: Option<NodeName>,
+    /// Whether the attribute ends with the next boot of the node's machine.
+    pub until_reboot: bool,
+}
+
+/// The content of an attribute.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Attribute {
+    /// The value.
+    pub value: String,
+    /// With `until_reboot`: the number of the machine's boot in which it was set. Otherwise 0.
+    pub machine: u64,
+}
+
+/// All attributes. Clones share them.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct Attributes(Arc<BTreeMap<AttributeKey, Attribute>>);
+
+impl FromIterator<(AttributeKey, Attribute)> for Attributes {
+    fn from_iter<T: IntoIterator<Item = (AttributeKey, Attribute)>>(entries: T) -> Self {
+        Self(Arc::new(entries.into_iter().collect()))
+    }
+}
+
+impl Attributes {
+    /// Returns all stored attributes, including those of earlier boots.
+    pub fn iter(&self) -> impl Iterator<Item = (&AttributeKey, &Attribute)> {
+        self.0.iter()
+    }
+
+    /// Sets an attribute, or deletes it. Returns false, and sets nothing, if there is no room.
+    pub fn set(&mut self, key: AttributeKey, attribute: Option<Attribute>) -> bool {
+        let entries = Arc::make_mut(&mut self.0);
+        let Some(attribute) = attribute else {
+            entries.remove(&key);
+            return true;
+        };
+        if key.until_reboot {
+            entries.retain(|other, old| other.node != key.node || old.is_valid(other, Some(attribute.machine)));
+        }
+        let others = entries.iter().filter(|(other, _)| **other != key).chain([(&key, &attribute)]);
+        let bytes: usize = others.map(|(key, entry)| OVERHEAD_BYTES + key.name.len() + entry.value.len()).sum();
+        if bytes <= MAX_TOTAL_BYTES {
+            entries.insert(key, attribute);
+        }
+        bytes <= MAX_TOTAL_BYTES
+    }
+
+    /// Returns the promotion score that a resource agent has stored for a node with this machine number. A score until
+    /// the next boot takes precedence.
+    #[must_use]
+    pub fn score(&self, service: &ServiceName, node: &NodeName, machine: Option<u64>) -> Option<i64> {
+        let (name, node) = (score_name(service), Some(node.clone()));
+        let attribute = [true, false].into_iter().find_map(|until_reboot| {
+            let key = AttributeKey { name: name.clone(), node: node.clone(), until_reboot };
+            self.0.get(&key).filter(|attribute| attribute.is_valid(&key, machine))
+        });
+        match attribute?.value.trim() {
+            "INFINITY" | "+INFINITY" => Some(INFINITY),
+            "-INFINITY" => Some(-INFINITY),
+            number => number.parse().ok(),
+        }
+    }
+
+    /// Deletes the promotion scores of a service.
+    pub fn remove_scores(&mut self, service: &ServiceName) {
+        let name = score_name(service);
+        if self.0.keys().any(|key| key.name == name) {
+            Arc::make_mut(&mut self.0).retain(|key, _| key.name != name);
+        }
+    }
+}
+
+impl Attribute {
+    /// Returns whether the attribute holds while its node has this machine number. That of an absent node is unknown.
+    #[must_use]
+    pub fn is_valid(&self, key: &AttributeKey, machine: Option<u64>) -> bool {
+        !key.until_reboot || machine.is_none_or(|machine| machine == self.machine)
+    }
+}
+
+/// Returns the name under which `crm_master` stores the scores of a service.
+fn score_name(service: &ServiceName) -> String {
+    format!("master-{service}")
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::{format, string::ToString};
+
+    use super::*;
+
+    fn set(attributes: &mut Attributes, name: &str, machine: Option<u64>, value: &str) -> bool {
+        let key = AttributeKey { name: name.into(), node: NodeName::new("n1").ok(), until_reboot: machine.is_some() };
+        attributes.set(key, Some(Attribute { value: value.to_string(), machine: machine.unwrap_or_default() }))
+    }
+
+    #[test]
+    fn p4_score_of_this_boot_hides_the_permanent_one() {
+        let (db, node) = (ServiceName::new("db").unwrap(), NodeName::new("n1").unwrap());
+        let mut attributes = Attributes::default();
+        assert_eq!(attributes.score(&db, &node, Some(1)), None);
+        set(&mut attributes, "master-db", None, "-INFINITY");
+        set(&mut attributes, "master-db", Some(1), "7");
+        assert_eq!([1, 2].map(|boot| attributes.score(&db, &node, Some(boot))), [Some(7), Some(-INFINITY)]);
+        set(&mut attributes, "other", Some(2), "x");
+        assert_eq!(attributes.iter().count(), 2, "the first attribute of a boot deletes those of earlier ones");
+        attributes.remove_scores(&db);
+        assert_eq!(attributes.score(&db, &node, None), None);
+    }
+
+    #[test]
+    fn p4_only_whole_numbers_and_infinity_are_scores() {
+        let (db, node) = (ServiceName::new("db").unwrap(), NodeName::new("n1").unwrap());
+        let score = |value| {
+            let mut attributes = Attributes::default();
+            set(&mut attributes, "master-db", None, value);
+            attributes.score(&db, &node, None)
+        };
+        assert_eq!([" 7\n", "-1", "+INFINITY"].map(score), [Some(7), Some(-1), Some(INFINITY)]);
+        assert_eq!(["", "1.5", "high"].map(score), [None; 3]);
+    }
+
+    #[test]
+    fn l1_attributes_are_limited_but_can_be_replaced() {
+        let (mut attributes, value) = (Attributes::default(), "x".repeat(MAX_VALUE_BYTES));
+        let count = (0..1000).take_while(|number| set(&mut attributes, &format!("a{number}"), None, &value)).count();
+        assert!((200..256).contains(&count), "{count}");
+        assert!(set(&mut attributes, "a0", None, &value));
+        assert_eq!(attributes.iter().count(), count);
+    }
+}

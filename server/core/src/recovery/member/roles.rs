@@ -1,0 +1,207 @@
+//! Promoted roles at a member. A *replica* is an instance of a service that has such a role. The role is an instance of
+//! its own beside the replica: it claims its name, waits for an election, and starts with the promotion.
+//!
+//! The member notifies its replica before each promotion, and once after it. It also ends a role whose replica has
+//! ended, and demotes a replica that has no role (P6).
+
+use alloc::{collections::BTreeSet, vec::Vec};
+
+use super::Member;
+use crate::{
+    recovery::{
+        effect::{
+            Effect, FailureKind, Notification, ObservedRole, Out, ProcessEvent, ProcessEventKind, ProcessOrder,
+            RecoveryUpdate,
+        },
+        unit::{DesiredState, State, Unit},
+    },
+    types::{
+        Instant, NodeName, ServiceName, Slot,
+        service::{Promotion, Service},
+    },
+    wire::{ReplicaReport, RoleOrders},
+};
+
+impl Member {
+    fn units_of<'a>(&'a self, service: &ServiceName) -> impl Iterator<Item = (&'a Slot, &'a Unit)> + use<'a> {
+        let slot = |index| Slot { service: service.clone(), index };
+        self.units.range(slot(0)..slot(u32::MAX))
+    }
+
+    fn live_unit(&self, service: &ServiceName) -> Option<(&Slot, &Unit)> {
+        self.units_of(service).find(|(_, unit)| unit.is_live())
+    }
+
+    /// Prepares the start of any instance, and returns the promoted nodes that it must know. Returns none if it has to
+    /// wait: a role for its election (P2), a replica for the end of the role that its last run had, and a service beside
+    /// a role for its promotion (P3).
+    pub(super) fn begin_replica_or_role(&mut self, slot: &Slot) -> Option<BTreeSet<NodeName>> {
+        let service = self.units.get(slot)?.service.clone();
+        // The role may have failed since the orders were sent.
+        let is_ready = |role: &ServiceName| self.units_of(role).any(|(_, unit)| unit.state == State::Ready);
+        if service.placement.with.as_ref().is_some_and(|with| with.is_role() && !is_ready(with)) {
+            return None;
+        }
+        if let Some((replicas, _)) = service.as_role() {
+            if self.live_unit(&slot.service).is_some() {
+                return None;
+            }
+            let election = self.orders.roles.get(replicas)?.election.clone();
+            let election = election.filter(|election| election.is_won && election.candidate == *self.name())?;
+            let (slot, _) = self.live_unit(replicas).filter(|(_, unit)| unit.state == State::Ready)?;
+            let replica = &mut self.units.get_mut(&slot.clone())?.replica;
+            if !replica.has_finished(&election) || replica.used_election == election.id {
+                return None;
+            }
+            (replica.used_election, replica.was_promoted) = (election.id, false);
+        } else if let Some(role) = service.role() {
+            if self.live_unit(&role.name).is_some() {
+                return None;
+            }
+            let mut promoted = self.orders.roles.get(&slot.service)?.promoted.clone();
+            promoted.remove(self.name());
+            // A resource agent learns the promoted nodes in its `start`. A program is told when it is ready.
+            let follows = Some(if is_program(&service) { BTreeSet::new() } else { promoted.clone() });
+            self.units.get_mut(slot)?.replica = ReplicaReport { follows, ..ReplicaReport::default() };
+            return Some(promoted);
+        }
+        Some(BTreeSet::new())
+    }
+
+    /// Handles a score, the end of a notification, or a wrong role.
+    pub(super) fn on_replica_event(&mut self, now: Instant, event: &ProcessEvent, out: Out<'_>) {
+        let ProcessEvent { slot, run, kind } = event;
+        let Some(unit) = self.units.get_mut(slot).filter(|unit| unit.run == *run) else { return };
+        match *kind {
+            ProcessEventKind::Score(score) => unit.replica.score = score,
+            ProcessEventKind::Notified => unit.replica.is_notifying = false,
+            ProcessEventKind::WrongRole(role) if unit.is_up() && !unit.keep_sent => {
+                // Somebody else has changed the role, so another replica may have more data.
+                unit.replica.was_promoted &= role == ObservedRole::Failed;
+                self.on_wrong_role(now, slot, role, out);
+            }
+            _ => {}
+        }
+    }
+
+    fn on_wrong_role(&mut self, now: Instant, slot: &Slot, observed: ObservedRole, out: Out<'_>) {
+        let role = self.live_unit(&slot.service.role()).map(|(slot, unit)| (slot.clone(), unit.state));
+        let Some(unit) = self.units.get(slot) else { return };
+        match (observed, role) {
+            (ObservedRole::Promoted, None) => {
+                out.push(Effect::Order(ProcessOrder::Demote { slot: slot.clone(), run: unit.run }));
+                out.push(Effect::Publish(RecoveryUpdate::Failure(FailureKind::WrongRole, unit.report(slot, None))));
+            }
+            (ObservedRole::Unpromoted, Some((role, State::Ready))) => {
+                self.stop_failed(now, &role, "its instance is not promoted any more", out);
+            }
+            (ObservedRole::Failed, Some((role, State::Ready))) => {
+                self.stop_failed(now, &role, "its instance has failed while it was promoted", out);
+            }
+            _ => {}
+        }
+    }
+
+    /// Cancels the elections. Another replica may be promoted before the next orders, so a former role proves nothing.
+    pub(super) fn void_roles(&mut self) {
+        self.orders.roles.clear();
+        self.units.values_mut().for_each(|unit| unit.replica.was_promoted = false);
+    }
+
+    /// Brings the replicas and their report up to date. Runs after each event.
+    pub(super) fn update_replicas(&mut self, now: Instant, out: Out<'_>) {
+        let units = self.units.iter().filter(|(_, unit)| unit.service.promotion != Promotion::None && unit.is_live());
+        let slots: Vec<Slot> = units.map(|(slot, _)| slot.clone()).collect();
+        for slot in &slots {
+            if slot.service.is_role() {
+                self.check_role(now, slot, out);
+            } else {
+                self.update_replica(now, slot, out);
+            }
+        }
+        let replicas = slots.into_iter().filter(|slot| !slot.service.is_role());
+        let reports = replicas.filter_map(|slot| Some((slot.service.clone(), self.units.get(&slot)?.replica.clone())));
+        let reports = reports.collect();
+        self.needs_report |= self.safety.replicas != reports;
+        self.safety.replicas = reports;
+    }
+
+    /// Ends a role whose replica has ended. The replica may be back before the primary notices.
+    fn check_role(&mut self, now: Instant, slot: &Slot, out: Out<'_>) {
+        // An agent that starts adopts its instances one by one, and has no orders until it has them all.
+        let is_supervised = |unit: &&Unit| unit.is_up() && !unit.keep_sent && unit.desired != DesiredState::Hold;
+        let replicas = self.units.get(slot).filter(is_supervised).and_then(|unit| unit.service.as_role());
+        if replicas.is_some_and(|(replicas, _)| self.live_unit(replicas).is_none()) {
+            self.stop_after_dependents(now, slot, false, out);
+        }
+    }
+
+    fn update_replica(&mut self, now: Instant, slot: &Slot, out: Out<'_>) {
+        let role = slot.service.role();
+        let is_candidate = self.units_of(&role).any(|(slot, unit)| self.awaits_election(now, slot, unit));
+        let is_promoted = self.live_unit(&role).is_some_and(|(_, unit)| unit.state == State::Ready);
+        let Some(unit) = self.units.get_mut(slot) else { return };
+        unit.replica.is_candidate = is_candidate;
+        let Some(orders) = self.orders.roles.get(&slot.service) else { return };
+        let is_replaced = !orders.promoted.contains(&self.safety.identity.name)
+            && !unit.replica.unannounced(&orders.promoted).is_empty();
+        unit.replica.was_promoted = is_promoted || unit.replica.was_promoted && !is_replaced;
+        // A program may have followed a node that is demoted now, so it is told of those that remain.
+        if is_program(&unit.service) {
+            unit.replica
+                .follows
+                .iter_mut()
+                .filter(|known| !known.is_subset(&orders.promoted))
+                .for_each(BTreeSet::clear);
+        }
+        let is_active = unit.state == State::Ready && orders.active.contains(&self.safety.identity.name);
+        if is_active
+            && !unit.keep_sent
+            && let Some(notification) = next_notification(&mut unit.replica, orders)
+        {
+            out.push(Effect::Order(ProcessOrder::Notify { slot: slot.clone(), run: unit.run, notification }));
+        }
+    }
+
+    /// Returns whether a role could start but for its election. Its former holder has then certainly ended.
+    fn awaits_election(&self, now: Instant, slot: &Slot, unit: &Unit) -> bool {
+        let is_due = match unit.state {
+            State::Waiting | State::Claiming => true,
+            State::Backoff(due) => due <= now,
+            _ => false,
+        };
+        is_due
+            && self.live_unit(&slot.service).is_none()
+            && unit.desired == DesiredState::Run
+            && unit.may_start
+            && self.claims.token(slot).is_some()
+            && self.primary.as_ref().is_some_and(|(epoch, _)| *epoch == self.names_epoch)
+            && (!unit.guard.needs_duty || unit.has_duty())
+    }
+}
+
+/// Returns whether the replicas of a service are programs with commands. Otherwise they are resource agents.
+fn is_program(replicas: &Service) -> bool {
+    replicas.role().and_then(|role| role.as_role()).is_some_and(|(_, rules)| rules.has_score_command)
+}
+
+/// Returns the notification that a replica needs next, and notes it. Resource agents reset their replication after a
+/// promotion, so none is announced twice.
+fn next_notification(replica: &mut ReplicaReport, orders: &RoleOrders) -> Option<Notification> {
+    if replica.is_notifying {
+        return None;
+    }
+    let known = replica.follows.get_or_insert_with(|| orders.promoted.clone());
+    let (active, promote) = (orders.active.clone(), &orders.promoted - known);
+    let notification = if promote.is_empty() {
+        let election = orders.election.as_ref().filter(|election| election.id != replica.election)?;
+        replica.election = election.id;
+        let (promote, demote) = ([election.candidate.clone()].into(), election.former.clone());
+        Notification { is_done: false, active, promote, demote, promoted: orders.promoted.clone() }
+    } else {
+        let promoted = &orders.promoted - &promote;
+        Notification { is_done: true, active, promote, demote: BTreeSet::new(), promoted }
+    };
+    (replica.follows, replica.is_notifying) = (Some(orders.promoted.clone()), true);
+    Some(notification)
+}

@@ -1,0 +1,201 @@
+//! Elections: the steps of a promotion from the claim of the role's name to the start of its dependents.
+//!
+//! Scores that were taken while the former holder ran are outdated. So an election begins only when a candidate holds the
+//! name, and notifies all replicas. The candidate wins if placement still chooses it afterwards. Each election allows one
+//! attempt, because a resource agent may change the scores and fail on purpose.
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    string::String,
+    vec::Vec,
+};
+
+use super::Primary;
+use crate::{
+    recovery::placement::of_service,
+    types::{
+        Duration, Instant, NodeName, ServiceName, Slot,
+        service::{Service, Units},
+    },
+    wire::{Election, RoleOrders, UnitOrder, UnitReport, UnitState},
+};
+
+/// Time in which a candidate may catch up with a replica that has a higher score.
+const CATCH_UP_TIME: Duration = Duration::from_secs(5);
+/// Longest time for which dependents wait for the notifications after a promotion. A replica may need one of them, such
+/// as an address, to finish its notification.
+const MAX_NOTIFY_WAIT: Duration = Duration::from_secs(5);
+
+/// An election that is under way.
+#[derive(Clone, Hash, Debug)]
+pub(super) struct RunningElection {
+    pub(super) order: Election,
+    /// The instance of the role.
+    slot: Slot,
+    /// The nodes whose replicas are notified.
+    active: BTreeSet<NodeName>,
+    /// The end of the candidate's time to catch up.
+    catch_up_end: Instant,
+}
+
+impl Primary {
+    /// Ends the elections whose promotion has begun, and the switchovers that have had their attempt. Runs before placement.
+    pub(super) fn end_elections(&mut self, now: Instant) {
+        for (replicas, election) in core::mem::take(&mut self.roles.elections) {
+            let candidate = self.replica(&replicas, &election.order.candidate);
+            let is_used = candidate.is_some_and(|state| state.used_election == election.order.id);
+            let is_valid = candidate.is_some_and(|state| state.is_candidate) && !is_used;
+            let has_missed = !election.order.is_won
+                && now >= election.catch_up_end
+                && self.is_complete(&replicas, &election)
+                && self.is_behind(&election);
+            let switchover = self.roles.switchovers.get_mut(&election.slot);
+            if let Some(switchover) = switchover.filter(|moving| moving.to == election.order.candidate) {
+                switchover.is_tried |= is_used || has_missed;
+            }
+            if is_valid {
+                self.roles.elections.insert(replicas, election);
+            }
+        }
+        self.end_switchovers();
+    }
+
+    pub(super) fn is_complete(&self, replicas: &ServiceName, election: &RunningElection) -> bool {
+        let has_finished = |node| self.replica(replicas, node).is_some_and(|state| state.has_finished(&election.order));
+        election.active.iter().all(has_finished)
+    }
+
+    /// Returns whether an unpromoted replica has more data than the candidate, and no operator has accepted that.
+    fn is_behind(&self, election: &RunningElection) -> bool {
+        let Some((replicas, rules)) = self.service_of(&election.slot).and_then(|role| role.as_role()) else {
+            return false;
+        };
+        let is_forced = self.roles.switchovers.get(&election.slot).is_some_and(|moving| moving.is_forced);
+        let own = self.score(replicas, rules, &election.order.candidate);
+        // The other holders of the role, present or planned, need not be caught up with.
+        let is_holder =
+            |node: &NodeName| of_service(&self.placement.units, &election.slot.service).any(|(_, at)| at == node);
+        let mut others = election.active.iter().filter(|node| !is_holder(node));
+        rules.has_score_command && !is_forced && others.any(|node| self.score(replicas, rules, node) > own)
+    }
+
+    /// Begins and decides elections, and notes what dependents wait for. `ending` has the instances that must stop.
+    pub(super) fn update_roles(&mut self, now: Instant, ending: &Units) {
+        self.roles.next_check = None;
+        let is_replica = |(slot, node): &&(Slot, NodeName)| self.replica(&slot.service, node).is_some();
+        let ending: Units = ending.iter().filter(is_replica).cloned().collect();
+        if ending != self.roles.ending {
+            // Placement has used the earlier set.
+            self.roles.ending = ending;
+            self.roles.check_at(now);
+        }
+        let roles: Vec<_> =
+            self.all_roles().map(|(role, replicas, rules)| (role.name.clone(), replicas.clone(), rules)).collect();
+        let mut promotions = core::mem::take(&mut self.roles.promotions);
+        self.roles.unannounced.clear();
+        for (role, replicas, rules) in roles {
+            self.update_election(now, &role, &replicas);
+            let promoted = self.promoted_nodes(&role);
+            let known = promotions.remove(&role).filter(|(nodes, _)| *nodes == promoted);
+            let until = known.map_or(now + MAX_NOTIFY_WAIT, |(_, until)| until);
+            if now < until && !self.is_announced(&replicas, &promoted) {
+                self.roles.unannounced.insert(role.clone());
+                self.roles.check_at(until);
+            }
+            self.forget_failures(&role);
+            self.follow_stranded_members(now, &role, &replicas, rules);
+            self.roles.promotions.insert(role, (promoted, until));
+        }
+    }
+
+    fn update_election(&mut self, now: Instant, role: &ServiceName, replicas: &ServiceName) {
+        let (known, active) = (self.roles.elections.remove(replicas), self.active_nodes(replicas));
+        let is_candidate = |(slot, node): &&(Slot, NodeName)| {
+            self.unit(slot, node).is_some_and(|unit| unit.token.is_some() && !unit.state.is_live())
+                && self.replica(replicas, node).is_some_and(|state| state.is_candidate)
+                && active.contains(node)
+        };
+        let is_known = |(slot, node): &&(Slot, NodeName)| {
+            known.as_ref().is_some_and(|election| election.slot == *slot && election.order.candidate == *node)
+        };
+        // Resource agents expect one promotion at a time.
+        let is_busy = self.units_in(role, &[UnitState::Starting]).next().is_some();
+        let candidates = of_service(&self.placement.units, role).filter(is_candidate).filter(|_| !is_busy);
+        let Some(unit) = candidates.clone().find(is_known).or_else(|| candidates.clone().next()) else { return };
+        let ((slot, candidate), is_known) = (unit.clone(), is_known(&unit));
+        let mut catch_up_end = now + CATCH_UP_TIME;
+        if let Some(mut election) = known.filter(|_| is_known) {
+            catch_up_end = election.catch_up_end;
+            let is_complete = election.active == active && self.is_complete(replicas, &election);
+            election.order.is_won |= is_complete && (now >= catch_up_end || !self.is_behind(&election));
+            if election.order.is_won || election.active == active && !is_complete {
+                self.roles.elections.insert(replicas.clone(), election);
+                return;
+            }
+        }
+        self.roles.election_count += 1;
+        let (id, former) = ((self.epoch.0 << 32) + self.roles.election_count, &self.former_holders(replicas) & &active);
+        let order = Election { id, candidate, former, is_won: false };
+        self.roles.elections.insert(replicas.clone(), RunningElection { order, slot, active, catch_up_end });
+    }
+
+    fn is_announced(&self, replicas: &ServiceName, promoted: &BTreeSet<NodeName>) -> bool {
+        let active = self.active_nodes(replicas);
+        let mut states = active.iter().filter_map(|node| self.replica(replicas, node));
+        promoted.is_empty() || states.all(|state| !state.is_notifying && state.unannounced(promoted).is_empty())
+    }
+
+    /// Clears the failures of a role that is ready elsewhere. The next failover must not wait for their pauses.
+    fn forget_failures(&mut self, role: &ServiceName) {
+        let is_ready = |slot: &Slot| self.units_in(role, &[UnitState::Ready]).any(|(unit, _)| unit.slot == *slot);
+        let failed = self.units_in(role, &[UnitState::Failed]).filter(|(unit, _)| is_ready(&unit.slot));
+        let failed: Vec<_> = failed.map(|(unit, node)| (unit.slot.clone(), node.clone())).collect();
+        self.restarts.extend(failed);
+    }
+
+    /// Returns whether a service requires a role whose replicas have yet to learn of its promotion.
+    pub(super) fn awaits_notifications(&self, service: &Service) -> bool {
+        service.requires.iter().any(|dependency| self.roles.unannounced.contains(dependency))
+    }
+
+    /// Returns whether a demoted replica that must stop runs on, so that its successor can catch up with it.
+    pub(super) fn is_handing_over(&self, unit: &UnitReport, node: &NodeName, ending: &Units) -> bool {
+        let role = self.service_of(&unit.slot).and_then(|service| self.catalog.services.get(&service.role()?.name));
+        let Some(role) = role.filter(|_| self.former_holders(&unit.slot.service).contains(node)) else { return false };
+        of_service(&self.placement.units, &role.name).any(|(slot, at)| {
+            let is_first_attempt = self.unit(slot, at).is_none_or(|unit| !unit.late && unit.state != UnitState::Ready);
+            at != node && is_first_attempt && self.may_start(role, slot, at, ending)
+        })
+    }
+
+    /// Returns the orders for the replicas among these instances.
+    pub(super) fn role_orders(&self, units: &[UnitOrder]) -> BTreeMap<ServiceName, RoleOrders> {
+        let has_role = |name: &&ServiceName| self.catalog.services.get(*name).is_some_and(|of| of.role().is_some());
+        let orders = |name: &ServiceName| {
+            let election = self.roles.elections.get(name);
+            RoleOrders {
+                active: election.map_or_else(|| self.active_nodes(name), |election| election.active.clone()),
+                promoted: self.promoted_nodes(&name.role()),
+                election: election.map(|election| election.order.clone()),
+            }
+        };
+        units
+            .iter()
+            .map(|order| &order.slot.service)
+            .filter(has_role)
+            .map(|name| (name.clone(), orders(name)))
+            .collect()
+    }
+
+    /// Returns the step of an election that the instance of a role waits for.
+    pub(in crate::recovery) fn election_wait(&self, slot: &Slot, node: &NodeName) -> Option<String> {
+        let (replicas, _) = self.service_of(slot)?.as_role()?;
+        let election = self.roles.elections.get(replicas).filter(|election| election.order.candidate == *node)?;
+        if !election.order.is_won && self.roles.switchovers.contains_key(slot) && self.is_behind(election) {
+            return Some("it catches up with another replica".into());
+        }
+        let is_pending =
+            |node: &&NodeName| self.replica(replicas, node).is_none_or(|of| !of.has_finished(&election.order));
+        election.active.iter().find(is_pending).map(|other| alloc::format!("{other} has yet to prepare the promotion"))
+    }
+}

@@ -1,0 +1,199 @@
+//! Promoted roles at the primary: which replica may have a role. A *replica* is an instance of a service with such a
+//! role. The role is placed like any service that requires the replicas, but on the node with the highest score.
+//!
+//! ```text
+//!   dependents stop, demote, name released --> name claimed --> election --> promote --> notify --> dependents start
+//!                                                   ^               |           |
+//!                                                   +--another is better, or the promotion fails
+//! ```
+//!
+//! `elections` has the steps from the claim on, and `switchover` moves a working role.
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    vec::Vec,
+};
+
+use super::{Primary, elections::RunningElection, switchover::RunningSwitchover};
+use crate::{
+    database::attributes::{Attribute, AttributeKey},
+    recovery::{
+        placement::{Eligibility, Obstacle, PlacementFacts, of_service},
+        status::ReplicaStatus,
+    },
+    types::{
+        Instant, NodeName, ServiceName, Slot,
+        service::{RoleRules, Service, Units},
+    },
+    wire::{ReplicaReport, UnitReport, UnitState},
+};
+
+/// The primary's state for all roles.
+#[derive(Clone, Hash, Debug, Default)]
+pub(super) struct Roles {
+    /// The election of each service of replicas.
+    pub(super) elections: BTreeMap<ServiceName, RunningElection>,
+    /// Number of elections in this grant.
+    pub(super) election_count: u64,
+    pub(super) switchovers: BTreeMap<Slot, RunningSwitchover>,
+    /// The roles that have moved for their followers, each with the time before which it does not do so again.
+    pub(super) pauses: BTreeMap<Slot, Instant>,
+    /// The promoted nodes of each role, and the time until which its dependents wait for notifications.
+    pub(super) promotions: BTreeMap<ServiceName, (BTreeSet<NodeName>, Instant)>,
+    /// The roles whose dependents wait for notifications.
+    pub(super) unannounced: BTreeSet<ServiceName>,
+    /// The replicas that had to stop at the last evaluation.
+    pub(super) ending: Units,
+    /// The time of the next evaluation that no report will cause.
+    pub(super) next_check: Option<Instant>,
+    /// Whether replicas that do not run yet count as ready, as in the forecast for new definitions.
+    pub(super) assumes_replicas: bool,
+}
+
+impl Roles {
+    pub(super) fn is_due(&self, now: Instant) -> bool {
+        self.next_check.is_some_and(|time| time <= now)
+    }
+
+    pub(super) fn check_at(&mut self, time: Instant) {
+        self.next_check = Some(self.next_check.map_or(time, |earlier| earlier.min(time)));
+    }
+}
+
+impl Primary {
+    /// Returns all roles, each with the service of its replicas and its rules.
+    pub(super) fn all_roles(&self) -> impl Iterator<Item = (&Arc<Service>, &ServiceName, RoleRules)> {
+        self.order.iter().filter_map(|role| role.as_role().map(|(replicas, rules)| (role, replicas, rules)))
+    }
+
+    pub(super) fn replica(&self, service: &ServiceName, node: &NodeName) -> Option<&ReplicaReport> {
+        self.safety_of(node)?.replicas.get(service)
+    }
+
+    /// Returns the instances of a service in one of these states.
+    pub(super) fn units_in<'a>(
+        &'a self,
+        service: &'a ServiceName,
+        states: &'a [UnitState],
+    ) -> impl Iterator<Item = (&'a UnitReport, &'a NodeName)> {
+        let slot = move |index| Slot { service: service.clone(), index };
+        let of_members = self.members.iter().flat_map(move |(node, member)| {
+            member.units.range(slot(0)..slot(u32::MAX)).map(move |(_, unit)| (unit, node))
+        });
+        of_members.filter(|(unit, _)| states.contains(&unit.state))
+    }
+
+    /// Returns the nodes that have a role, including absent ones in maintenance.
+    pub(super) fn promoted_nodes(&self, role: &ServiceName) -> BTreeSet<NodeName> {
+        let unsupervised = of_service(&self.catalog.unsupervised, role).map(|(_, node)| node);
+        let absent = unsupervised.filter(|node| !self.members.contains_key(*node));
+        self.units_in(role, &[UnitState::Ready]).map(|(_, node)| node).chain(absent).cloned().collect()
+    }
+
+    /// Returns the nodes of the ready replicas that were promoted last, and are not any more.
+    pub(super) fn former_holders(&self, replicas: &ServiceName) -> BTreeSet<NodeName> {
+        let ready = self.units_in(replicas, &[UnitState::Ready]).map(|(_, node)| node);
+        let holders = ready.filter(|node| self.replica(replicas, node).is_some_and(|state| state.was_promoted));
+        &holders.cloned().collect::<BTreeSet<_>>() - &self.promoted_nodes(&replicas.role())
+    }
+
+    /// Returns the nodes whose replicas take part in elections. One that must stop takes part only to hand over its role.
+    pub(super) fn active_nodes(&self, replicas: &ServiceName) -> BTreeSet<NodeName> {
+        let is_active = |(unit, node): &(&UnitReport, &NodeName)| {
+            let is_ending = self.roles.ending.contains(&(unit.slot.clone(), (*node).clone()));
+            !unit.in_maintenance && self.replica(replicas, node).is_some_and(|state| state.was_promoted || !is_ending)
+        };
+        self.units_in(replicas, &[UnitState::Ready]).filter(is_active).map(|(_, node)| node.clone()).collect()
+    }
+
+    /// Returns the number that tells the boots of a member's machine apart; none before its report.
+    pub(in crate::recovery) fn machine_of(&self, node: &NodeName) -> Option<u64> {
+        self.safety_of(node).map(|safety| safety.machine)
+    }
+
+    /// Returns the attributes that have not ended with a boot.
+    pub(in crate::recovery) fn attributes(&self) -> impl Iterator<Item = (&AttributeKey, &Attribute)> {
+        let machine = |key: &AttributeKey| self.machine_of(key.node.as_ref()?);
+        self.catalog.attributes.iter().filter(move |(key, attribute)| attribute.is_valid(key, machine(key)))
+    }
+
+    /// Returns the score of a replica (P4).
+    pub(super) fn score(&self, replicas: &ServiceName, rules: RoleRules, node: &NodeName) -> Option<i64> {
+        if rules.has_score_command {
+            self.replica(replicas, node)?.score
+        } else {
+            self.catalog.attributes.score(replicas, node, self.machine_of(node))
+        }
+    }
+
+    /// Adds the switchovers, and the eligibility of each replica.
+    pub(super) fn add_role_facts(&self, facts: &mut PlacementFacts) {
+        facts.moves.extend(self.roles.switchovers.iter().map(|(slot, moving)| (slot.clone(), moving.to.clone())));
+        for (role, replicas, rules) in self.all_roles() {
+            let eligibility = self.eligibility(&role.name, replicas, rules).into_iter();
+            facts.eligibility.extend(eligibility.map(|(node, fitness)| ((role.name.clone(), node), fitness)));
+        }
+    }
+
+    pub(super) fn eligibility(
+        &self,
+        role: &ServiceName,
+        replicas: &ServiceName,
+        rules: RoleRules,
+    ) -> BTreeMap<NodeName, Eligibility> {
+        let score = |node: &NodeName| self.score(replicas, rules, node);
+        if self.roles.assumes_replicas && self.active_nodes(replicas).is_empty() && !self.is_live(role) {
+            return self.members.keys().map(|node| (node.clone(), Eligibility::Score(0))).collect();
+        }
+        // A score command that fails says nothing about the data of its replica.
+        let active = self.active_nodes(replicas);
+        let ready = active.iter().filter(|node| !rules.has_score_command || score(node).is_some()).count();
+        let is_forced = |node: &NodeName| {
+            let mut switchovers = self.roles.switchovers.iter();
+            switchovers.any(|(slot, moving)| slot.service == *role && moving.to == *node && moving.is_forced)
+        };
+        // A replica that was promoted last has all data by itself.
+        let has_enough = ready >= rules.min_ready as usize || !self.former_holders(replicas).is_empty();
+        let mut all = BTreeMap::new();
+        let is_staying = |(unit, node): &(&UnitReport, &NodeName)| {
+            active.contains(*node) && !self.roles.ending.contains(&(unit.slot.clone(), (*node).clone()))
+        };
+        for (_, node) in self.units_in(replicas, &[UnitState::Ready]).filter(is_staying) {
+            let fitness = match score(node) {
+                None => Eligibility::Barred(Obstacle::NoScore),
+                Some(score @ ..0) => Eligibility::Barred(Obstacle::NegativeScore(score)),
+                Some(score) if has_enough || is_forced(node) => Eligibility::Score(score),
+                Some(_) => Eligibility::Barred(Obstacle::TooFewReplicas { ready, needed: rules.min_ready }),
+            };
+            all.insert(node.clone(), fitness);
+        }
+        // The order to promote may be on its way, so a won election counts as the role.
+        // So does an incomplete one: its scores arrive one by one, and the newest would always seem the best.
+        let is_kept = |election: &&RunningElection| election.order.is_won || !self.is_complete(replicas, election);
+        let election = self.roles.elections.get(replicas).filter(is_kept);
+        let live = self.units_in(role, &[UnitState::Starting, UnitState::Ready]).map(|(_, node)| node);
+        for node in live.chain(election.map(|election| &election.order.candidate)) {
+            let negative = score(node).filter(|score| *score < 0).map(Obstacle::NegativeScore);
+            all.insert(node.clone(), negative.map_or(Eligibility::Promoted, Eligibility::Barred));
+        }
+        all
+    }
+
+    /// Returns the status of all running replicas.
+    pub(in crate::recovery) fn replica_statuses(&self) -> Vec<ReplicaStatus> {
+        let mut all = Vec::new();
+        for (role, replicas, rules) in self.all_roles() {
+            let promoted = self.promoted_nodes(&role.name);
+            let nodes = self.members.keys().filter(|node| self.replica(replicas, node).is_some());
+            all.extend(nodes.map(|node| ReplicaStatus {
+                service: replicas.clone(),
+                node: node.clone(),
+                is_promoted: promoted.contains(node),
+                score: self.score(replicas, rules, node),
+            }));
+        }
+        all.sort_by(|a, b| a.service.cmp(&b.service));
+        all
+    }
+}

@@ -1,0 +1,225 @@
+//! Switchovers: planned moves of a promoted role, for an operator or for a follower that cannot run on its node. The
+//! target gets one attempt. After that the highest score decides again.
+
+use alloc::{format, string::String, vec::Vec};
+use core::cmp::Reverse;
+
+use super::{Outbox, Primary, forecast::placement_diff};
+use crate::{
+    recovery::{
+        directive::{DirectiveError, Switchover},
+        placement::{Eligibility, Obstacle, PlacementFacts, of_service, place},
+        status::PlannedChange,
+    },
+    types::{
+        Duration, Instant, NodeName, ServiceName, Slot,
+        service::{RoleRules, Units},
+    },
+    wire::UnitState,
+};
+
+/// Time between two switchovers of a role for its followers. Each one interrupts the writes.
+const FOLLOWER_PAUSE: Duration = Duration::from_secs(60);
+/// Number of replicas, the best first, that are considered for such a switchover.
+const MAX_TARGETS: usize = 3;
+
+/// The expected course of a switchover.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct SwitchoverPlan {
+    /// The instance of the role.
+    pub slot: Slot,
+    /// The node that is demoted.
+    pub from: Option<NodeName>,
+    /// The node that is promoted.
+    pub to: NodeName,
+    /// The instances that move or restart.
+    pub changes: Vec<PlannedChange>,
+    /// Warnings, as text.
+    pub warnings: Vec<String>,
+}
+
+/// A switchover that is under way.
+#[derive(Clone, Hash, Debug)]
+pub(super) struct RunningSwitchover {
+    pub(super) to: NodeName,
+    pub(super) is_forced: bool,
+    /// Whether the target has begun its promotion, or has failed to catch up.
+    pub(super) is_tried: bool,
+}
+
+impl Primary {
+    /// Begins a switchover for an operator.
+    pub fn switch_over(&mut self, now: Instant, request: &Switchover) -> Result<Outbox, DirectiveError> {
+        let SwitchoverPlan { slot, from, to, .. } = self.plan_switchover(request)?;
+        if from.as_ref() != Some(&to) {
+            self.begin_switchover(slot, to, request.is_forced);
+        }
+        Ok(self.reconcile(now))
+    }
+
+    fn begin_switchover(&mut self, slot: Slot, to: NodeName, is_forced: bool) {
+        if self.unit(&slot, &to).is_some_and(|unit| unit.state == UnitState::Failed) {
+            self.restarts.insert((slot.clone(), to.clone()));
+        }
+        self.roles.switchovers.insert(slot, RunningSwitchover { to, is_forced, is_tried: false });
+    }
+
+    /// Ends the switchovers that have had their attempt, or whose target cannot be promoted any more.
+    pub(super) fn end_switchovers(&mut self) {
+        let is_over = |(slot, moving): &(&Slot, &RunningSwitchover)| {
+            let state = self.unit(slot, &moving.to).map(|unit| unit.state);
+            !self.placement.units.contains(&((*slot).clone(), moving.to.clone())) && !self.is_eligible(slot, &moving.to)
+                || state == Some(UnitState::Ready)
+                || moving.is_tried && state != Some(UnitState::Starting)
+        };
+        let over: Vec<Slot> = self.roles.switchovers.iter().filter(is_over).map(|(slot, _)| slot.clone()).collect();
+        self.roles.switchovers.retain(|slot, _| !over.contains(slot));
+    }
+
+    fn is_eligible(&self, slot: &Slot, node: &NodeName) -> bool {
+        let mut facts = self.facts();
+        facts.moves.insert(slot.clone(), node.clone());
+        place(&self.catalog, &self.levels, &facts).units.contains(&(slot.clone(), node.clone()))
+    }
+
+    /// Returns the plan of a switchover, or the reason why it cannot succeed (U9).
+    pub(in crate::recovery) fn plan_switchover(&self, request: &Switchover) -> Result<SwitchoverPlan, DirectiveError> {
+        let role = request.service.role();
+        let found = self.catalog.services.get(&role).and_then(|role| role.as_role());
+        let (replicas, rules) = found.ok_or(DirectiveError::Unknown)?;
+        if self.members.values().any(|member| !member.has_reported) {
+            return Err(DirectiveError::NotLeader);
+        } else if !self.catalog.is_wanted(&role) {
+            return Err(DirectiveError::Stopped);
+        } else if request.from.iter().chain(&request.to).any(|node| !self.members.contains_key(node)) {
+            return Err(DirectiveError::NotMember);
+        }
+        let holders: Vec<_> = self.units_in(&role, &[UnitState::Starting, UnitState::Ready]).collect();
+        if let Some((unit, node)) = holders.iter().find(|(_, node)| request.to.as_ref() == Some(node)) {
+            let (slot, from, to) = (unit.slot.clone(), Some((*node).clone()), (*node).clone());
+            return Ok(SwitchoverPlan { slot, from, to, changes: Vec::new(), warnings: Vec::new() });
+        }
+        let (slot, from) = match (&request.from, holders.as_slice()) {
+            (None, []) => (Slot { service: role.clone(), index: 0 }, None),
+            (None, [(unit, node)]) => (unit.slot.clone(), Some((*node).clone())),
+            (None, _) => return Err(refusal("several instances are promoted: name the one to demote")),
+            (Some(from), _) => match holders.iter().find(|(_, node)| *node == from) {
+                Some((unit, _)) => (unit.slot.clone(), Some(from.clone())),
+                None => return Err(refusal(format!("the instance on {from} is not promoted"))),
+            },
+        };
+        if self.roles.switchovers.get(&slot).is_some_and(|moving| Some(&moving.to) != request.to.as_ref()) {
+            return Err(refusal("another switchover is under way"));
+        }
+        let targets = request.to.clone().map_or_else(|| self.best_targets(&role, replicas, rules), |to| [to].into());
+        let mut first_error = None;
+        for to in targets {
+            match self.forecast_switchover(&slot, &to, request.is_forced) {
+                Ok(changes) => {
+                    let warnings = self.switchover_warnings(replicas, rules, &to, request.is_forced, &changes);
+                    return Ok(SwitchoverPlan { slot, from, to, changes, warnings });
+                }
+                Err(obstacle) => drop(first_error.get_or_insert(format!("{to} cannot be promoted: {obstacle}"))),
+            }
+        }
+        Err(refusal(first_error.unwrap_or_else(|| "no other instance is ready".into())))
+    }
+
+    /// Returns the nodes of the unpromoted replicas, the highest score first.
+    fn best_targets(&self, role: &ServiceName, replicas: &ServiceName, rules: RoleRules) -> Vec<NodeName> {
+        let preferred = self.catalog.services.get(role).map(|role| role.placement.preferred.as_slice());
+        let rank = |node: &NodeName| preferred.and_then(|all| all.iter().position(|other| other == node));
+        let all = self.eligibility(role, replicas, rules).into_iter();
+        let mut nodes: Vec<_> = all.filter(|(_, of)| *of != Eligibility::Promoted).map(|(node, _)| node).collect();
+        nodes.sort_by_key(|node| (Reverse(self.score(replicas, rules, node)), rank(node).unwrap_or(usize::MAX)));
+        nodes
+    }
+
+    fn forecast_switchover(&self, slot: &Slot, to: &NodeName, is_forced: bool) -> Result<Vec<PlannedChange>, Obstacle> {
+        let mut simulated = self.clone();
+        simulated.begin_switchover(slot.clone(), to.clone(), is_forced);
+        simulated.update_placement();
+        if simulated.placement.units.contains(&(slot.clone(), to.clone())) {
+            let mut changes = placement_diff(&self.placement, &simulated.placement, &self.catalog);
+            changes.extend(simulated.forecast_restarts(false));
+            return Ok(changes);
+        }
+        // Place again with the role barred from all other nodes, to learn the obstacle on this one.
+        let mut facts = simulated.facts();
+        facts.eligibility.retain(|(role, node), _| *role != slot.service || node == to);
+        let placement = place(&self.catalog, &self.levels, &facts);
+        let obstacles = placement.unplaced.get(slot).map(AsRef::as_ref).unwrap_or_default();
+        let found = obstacles.iter().find(|(node, _)| node == to).or(obstacles.first());
+        Err(found.map_or(Obstacle::Maintenance, |(_, obstacle)| obstacle.clone()))
+    }
+
+    fn switchover_warnings(
+        &self,
+        replicas: &ServiceName,
+        rules: RoleRules,
+        to: &NodeName,
+        is_forced: bool,
+        changes: &[PlannedChange],
+    ) -> Vec<String> {
+        let others = &self.active_nodes(replicas) - &self.promoted_nodes(&replicas.role());
+        let own = self.score(replicas, rules, to).unwrap_or_default();
+        let best = others.iter().filter_map(|node| Some((self.score(replicas, rules, node)?, node))).max();
+        let lag = best.filter(|(score, _)| *score > own).map(|(score, node)| {
+            let result = match (rules.has_score_command, is_forced) {
+                (true, false) => "unless it catches up, the highest score wins",
+                _ => "writes that it lacks may be lost",
+            };
+            format!("{to} has the score {own}, and {node} has {score}: {result}")
+        });
+        let stopped = changes.iter().filter(|change| change.to.is_none());
+        lag.into_iter().chain(stopped.map(|change| format!("{} will run nowhere", change.slot))).collect()
+    }
+
+    /// Moves a role away from a node on which a later member of its group cannot run, if another node suits it (U6).
+    pub(super) fn follow_stranded_members(
+        &mut self,
+        now: Instant,
+        role: &ServiceName,
+        replicas: &ServiceName,
+        rules: RoleRules,
+    ) {
+        self.roles.pauses.retain(|_, until| *until > now);
+        self.roles.pauses.clone().into_values().for_each(|until| self.roles.check_at(until));
+        let Some(facts) = &self.placement_facts else { return };
+        let is_stranded = |facts: &PlacementFacts, units: &Units, name: &ServiceName, node: &NodeName| {
+            facts.failed.contains_key(&(name.clone(), node.clone()))
+                || of_service(units, name).all(|(_, at)| at != node)
+        };
+        let is_free = |slot: &Slot| !self.roles.pauses.contains_key(slot) && !self.roles.switchovers.contains_key(slot);
+        let holders = of_service(&self.placement.units, role).filter(|(slot, node)| self.is_ready(slot, node));
+        let found = holders.filter(|(slot, _)| slot.index == 0 && is_free(slot)).find_map(|(slot, node)| {
+            let members = self.order.iter().filter(|service| {
+                service.is_single()
+                    && self.catalog.is_wanted(&service.name)
+                    && !self.blocked.contains_key(&service.name)
+                    && self.catalog.first_member(service).is_some_and(|first| first.name == *role)
+            });
+            let count = |facts: &PlacementFacts, units: &Units, node: &NodeName| {
+                members.clone().filter(|member| is_stranded(facts, units, &member.name, node)).count()
+            };
+            let stranded = Some(count(facts, &self.placement.units, node)).filter(|count| *count > 0)?;
+            let suits = |to: &NodeName| {
+                let mut facts = facts.clone();
+                facts.moves.insert(slot.clone(), to.clone());
+                let units = place(&self.catalog, &self.levels, &facts).units;
+                units.contains(&(slot.clone(), to.clone())) && count(&facts, &units, to) < stranded
+            };
+            let to = self.best_targets(role, replicas, rules).into_iter().take(MAX_TARGETS).find(suits)?;
+            Some((slot.clone(), to))
+        });
+        if let Some((slot, to)) = found {
+            self.roles.pauses.insert(slot.clone(), now + FOLLOWER_PAUSE);
+            self.begin_switchover(slot, to, false);
+            self.roles.check_at(now);
+        }
+    }
+}
+
+fn refusal(reason: impl Into<String>) -> DirectiveError {
+    DirectiveError::NoSwitchover(reason.into())
+}
