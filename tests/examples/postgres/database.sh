@@ -46,9 +46,11 @@ primary_is() { [ "$(primary)" = "$1" ]; }
 has_written() {
   tail -n 100 "$R/writes" | awk -v since="$1" '$5 > since { seen[$1] = 1 } END { exit !(seen["address"] && seen["direct"]) }'
 }
-# has_two_replicas POSITION: succeeds if both replicas have the primary's log up to there.
+# Succeeds if both replicas get the primary's log up to its present end.
 has_two_replicas() {
-  says '^2$' sql "$(primary)" "select count(*) from pg_stat_replication where state = 'streaming' and flush_lsn >= '$1'"
+  local node end
+  node=$(primary) && end=$(sql "$node" 'select pg_current_wal_flush_lsn()') || return
+  says '^2$' sql "$node" "select count(*) from pg_stat_replication where state = 'streaming' and flush_lsn >= '$end'"
 }
 # lags NODE: succeeds if the other replica has several rows more.
 lags() { (($(sql "$(primary)" 'select count(*) from rows') > $(sql "$1" 'select count(*) from rows') + 150)); }

@@ -35,7 +35,7 @@ step_lagging_replica() {
 
 await_health() {
   await has_written "$EPOCHREALTIME"
-  await has_two_replicas "$(sql "$(primary)" 'select pg_current_wal_flush_lsn()')"
+  await has_two_replicas
   await is_settled
   await has_written "$EPOCHREALTIME"
 }
