@@ -10,7 +10,7 @@ use super::{ADDRESS, AddressProbe, PORT, WebClient, definitions};
 use crate::{
     cluster::{Cluster, Plan},
     lab::Lab,
-    services::{LONG_TIMEOUTS, apply, ready},
+    services::{LONG_TIMEOUTS, apply, ready, recovery},
     wait::{MAX_WAIT, wait_for},
 };
 
@@ -106,7 +106,10 @@ impl FailoverSetup {
     pub async fn wait_for_response(&self, node: &str, moment: Instant) {
         let has_responded = async || match self.visitor.seen().span_of(node) {
             Some(span) if span.last_sent > moment => Ok(()),
-            other => Err(format!("{other:?}")),
+            _ => {
+                let instances = recovery(self.cluster.agent(node)).await.map(|status| status.instances);
+                Err(format!("{:?}; {instances:?}", self.visitor.seen().spans()))
+            }
         };
         wait_for(format!("a fresh answer of {node}"), MAX_WAIT, has_responded).await;
     }
