@@ -42,6 +42,7 @@ type Stubs struct {
 	Names      v1.NameServiceClient
 	Quorum     v1.QuorumServiceClient
 	Recovery   v1.RecoveryServiceClient
+	Roles      v1.RoleServiceClient
 	Sessions   v1.SessionServiceClient
 	Values     v1.ValueServiceClient
 }
@@ -101,6 +102,7 @@ func newPool(options Options) (*pool, error) {
 			Names:      v1.NewNameServiceClient(conn),
 			Quorum:     v1.NewQuorumServiceClient(conn),
 			Recovery:   v1.NewRecoveryServiceClient(conn),
+			Roles:      v1.NewRoleServiceClient(conn),
 			Sessions:   v1.NewSessionServiceClient(conn),
 			Values:     v1.NewValueServiceClient(conn),
 		})

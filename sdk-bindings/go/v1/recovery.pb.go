@@ -739,8 +739,8 @@ type Service struct {
 	// True to send `stop_signal` only to the main process of a program or task. Its other processes get the signal when the main
 	// process has ended. Needs the feature `daemon-options`.
 	StopMainOnly bool `protobuf:"varint,28,opt,name=stop_main_only,json=stopMainOnly,proto3" json:"stop_main_only,omitempty"`
-	// Maximum duration of the `monitor` action of a resource agent: 10 ms to 1 h; from its metadata if unset. Needs the feature
-	// `daemon-options`.
+	// Maximum duration of the `monitor` action of a resource agent: 10 ms to 1 h; from its metadata if unset. Also limits
+	// `promoted.score` and `promoted.is_promoted`. Needs the feature `daemon-options`.
 	MonitorTimeout *durationpb.Duration `protobuf:"bytes,29,opt,name=monitor_timeout,json=monitorTimeout,proto3" json:"monitor_timeout,omitempty"`
 	// Whether a failover needs proof that the instance has ended. Needs the feature `fencing`.
 	Fencing Fencing `protobuf:"varint,30,opt,name=fencing,proto3,enum=quorate.v1.Fencing" json:"fencing,omitempty"`
@@ -749,9 +749,15 @@ type Service struct {
 	FenceOnStopFailure bool `protobuf:"varint,31,opt,name=fence_on_stop_failure,json=fenceOnStopFailure,proto3" json:"fence_on_stop_failure,omitempty"`
 	// False to start a resource agent or a systemd unit without looking for it on all members first. Needs the feature
 	// `fencing`.
-	Probe         *bool `protobuf:"varint,32,opt,name=probe,proto3,oneof" json:"probe,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Probe *bool `protobuf:"varint,32,opt,name=probe,proto3,oneof" json:"probe,omitempty"`
+	// Promotes some of the instances, such as the primary of a replicated database; none if unset. Only for programs and
+	// resource agents. Needs the feature `roles`.
+	Promoted *Promotion `protobuf:"bytes,33,opt,name=promoted,proto3" json:"promoted,omitempty"`
+	// True to give a resource agent stand-ins for Pacemaker's commands, such as `crm_attribute`. An agent with `promoted`
+	// always has them. Needs the feature `roles`.
+	PacemakerCommands bool `protobuf:"varint,34,opt,name=pacemaker_commands,json=pacemakerCommands,proto3" json:"pacemaker_commands,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Service) Reset() {
@@ -1025,6 +1031,20 @@ func (x *Service) GetProbe() bool {
 	return false
 }
 
+func (x *Service) GetPromoted() *Promotion {
+	if x != nil {
+		return x.Promoted
+	}
+	return nil
+}
+
+func (x *Service) GetPacemakerCommands() bool {
+	if x != nil {
+		return x.PacemakerCommands
+	}
+	return false
+}
+
 type isService_Kind interface {
 	isService_Kind()
 }
@@ -1065,6 +1085,169 @@ func (*Service_Ocf) isService_Kind() {}
 
 func (*Service_SiteGroup) isService_Kind() {}
 
+// The promoted role of a service. Each instance starts unpromoted, and the ready instance with the highest score is
+// promoted. It keeps the role until it fails, its score turns negative, or an operator switches over.
+//
+// The role is named "SERVICE:promoted". It has an exclusive name and a fencing token of its own. Other services use its
+// name in `requires`, `after`, `with` and `apart`, and Recovery lists it among the instances.
+//
+// A resource agent has actions for the role, and sets its score with `crm_master`. A program needs the commands below.
+// They run as its user, in its environment.
+type Promotion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Number of promoted instances: at most the number of instances. 0 means 1.
+	Count uint32 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	// Names of the nodes that win among equal scores, the best one first: at most 64.
+	Preferred []string `protobuf:"bytes,2,rep,name=preferred,proto3" json:"preferred,omitempty"`
+	// Number of instances that must be ready for a promotion: at most the number of instances. 0 means 1. With
+	// synchronous replication, choose it so that one of them has every confirmed write.
+	MinReady uint32 `protobuf:"varint,3,opt,name=min_ready,json=minReady,proto3" json:"min_ready,omitempty"`
+	// Maximum duration of a promotion, and of `follow`: 100 ms to 1 h. If unset, 30 s, or from the metadata of a resource
+	// agent.
+	PromoteTimeout *durationpb.Duration `protobuf:"bytes,4,opt,name=promote_timeout,json=promoteTimeout,proto3" json:"promote_timeout,omitempty"`
+	// Maximum duration of a demotion: 100 ms to 1 h. If unset, 30 s, or from the metadata of a resource agent. After
+	// that, or after `loss_timeout` without quorum, the processes of the instance are killed.
+	DemoteTimeout *durationpb.Duration `protobuf:"bytes,5,opt,name=demote_timeout,json=demoteTimeout,proto3" json:"demote_timeout,omitempty"`
+	// Command that promotes the instance; required for a program. QUORATE_TOKEN is the token of the role. An exit code
+	// other than 0 leads to `demote`, and to a new choice.
+	Promote []string `protobuf:"bytes,6,rep,name=promote,proto3" json:"promote,omitempty"`
+	// Command that makes the instance refuse writes; required for a program. It must also succeed if the instance is not
+	// promoted.
+	Demote []string `protobuf:"bytes,7,rep,name=demote,proto3" json:"demote,omitempty"`
+	// Command that prints how much data the instance has, as a whole number below 2^63; required for a program. An
+	// instance is not promoted if the number is negative, or if the command fails. It runs on all instances before each
+	// promotion, after the former promoted instance has ended. `monitor_timeout` limits it; 10 s if unset.
+	Score []string `protobuf:"bytes,8,rep,name=score,proto3" json:"score,omitempty"`
+	// Command that makes an unpromoted instance of a program replicate from QUORATE_PROMOTED_NODES; optional. It runs
+	// after each promotion, and after a start beside a promoted instance.
+	Follow []string `protobuf:"bytes,9,rep,name=follow,proto3" json:"follow,omitempty"`
+	// Command that exits with 0 if the instance of a program is promoted, and with 1 if it is not; optional. With it, a
+	// wrong role is noticed and corrected.
+	IsPromoted []string `protobuf:"bytes,10,rep,name=is_promoted,json=isPromoted,proto3" json:"is_promoted,omitempty"`
+	// Time between two runs of `score` and `is_promoted`: 100 ms to 1 h; 2 s if unset.
+	Interval *durationpb.Duration `protobuf:"bytes,11,opt,name=interval,proto3" json:"interval,omitempty"`
+	// Command that runs as root before each `start` of a resource agent, such as one that rewinds a former primary;
+	// optional. It gets the agent's environment and QUORATE_PROMOTED_NODES. It counts towards `start_timeout`, and its
+	// failure fails the start.
+	PreStart      []string `protobuf:"bytes,12,rep,name=pre_start,json=preStart,proto3" json:"pre_start,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Promotion) Reset() {
+	*x = Promotion{}
+	mi := &file_quorate_v1_recovery_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Promotion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Promotion) ProtoMessage() {}
+
+func (x *Promotion) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_recovery_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Promotion.ProtoReflect.Descriptor instead.
+func (*Promotion) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Promotion) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *Promotion) GetPreferred() []string {
+	if x != nil {
+		return x.Preferred
+	}
+	return nil
+}
+
+func (x *Promotion) GetMinReady() uint32 {
+	if x != nil {
+		return x.MinReady
+	}
+	return 0
+}
+
+func (x *Promotion) GetPromoteTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.PromoteTimeout
+	}
+	return nil
+}
+
+func (x *Promotion) GetDemoteTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.DemoteTimeout
+	}
+	return nil
+}
+
+func (x *Promotion) GetPromote() []string {
+	if x != nil {
+		return x.Promote
+	}
+	return nil
+}
+
+func (x *Promotion) GetDemote() []string {
+	if x != nil {
+		return x.Demote
+	}
+	return nil
+}
+
+func (x *Promotion) GetScore() []string {
+	if x != nil {
+		return x.Score
+	}
+	return nil
+}
+
+func (x *Promotion) GetFollow() []string {
+	if x != nil {
+		return x.Follow
+	}
+	return nil
+}
+
+func (x *Promotion) GetIsPromoted() []string {
+	if x != nil {
+		return x.IsPromoted
+	}
+	return nil
+}
+
+func (x *Promotion) GetInterval() *durationpb.Duration {
+	if x != nil {
+		return x.Interval
+	}
+	return nil
+}
+
+func (x *Promotion) GetPreStart() []string {
+	if x != nil {
+		return x.PreStart
+	}
+	return nil
+}
+
 // A program to run.
 type Program struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1085,7 +1268,7 @@ type Program struct {
 
 func (x *Program) Reset() {
 	*x = Program{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[1]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1097,7 +1280,7 @@ func (x *Program) String() string {
 func (*Program) ProtoMessage() {}
 
 func (x *Program) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[1]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1110,7 +1293,7 @@ func (x *Program) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Program.ProtoReflect.Descriptor instead.
 func (*Program) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{1}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Program) GetCommand() []string {
@@ -1160,7 +1343,7 @@ type SystemdUnit struct {
 
 func (x *SystemdUnit) Reset() {
 	*x = SystemdUnit{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[2]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1172,7 +1355,7 @@ func (x *SystemdUnit) String() string {
 func (*SystemdUnit) ProtoMessage() {}
 
 func (x *SystemdUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[2]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1185,7 +1368,7 @@ func (x *SystemdUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SystemdUnit.ProtoReflect.Descriptor instead.
 func (*SystemdUnit) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{2}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *SystemdUnit) GetUnit() string {
@@ -1213,7 +1396,7 @@ type OcfAgent struct {
 
 func (x *OcfAgent) Reset() {
 	*x = OcfAgent{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[3]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1225,7 +1408,7 @@ func (x *OcfAgent) String() string {
 func (*OcfAgent) ProtoMessage() {}
 
 func (x *OcfAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[3]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1238,7 +1421,7 @@ func (x *OcfAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OcfAgent.ProtoReflect.Descriptor instead.
 func (*OcfAgent) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{3}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *OcfAgent) GetAgent() string {
@@ -1267,7 +1450,7 @@ type ServiceGroup struct {
 
 func (x *ServiceGroup) Reset() {
 	*x = ServiceGroup{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[4]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1279,7 +1462,7 @@ func (x *ServiceGroup) String() string {
 func (*ServiceGroup) ProtoMessage() {}
 
 func (x *ServiceGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[4]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1292,7 +1475,7 @@ func (x *ServiceGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceGroup.ProtoReflect.Descriptor instead.
 func (*ServiceGroup) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{4}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ServiceGroup) GetNeeds() []string {
@@ -1338,7 +1521,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[5]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1350,7 +1533,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[5]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1363,7 +1546,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{5}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Placement) GetCount() isPlacement_Count {
@@ -1475,7 +1658,7 @@ type EveryMember struct {
 
 func (x *EveryMember) Reset() {
 	*x = EveryMember{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[6]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1487,7 +1670,7 @@ func (x *EveryMember) String() string {
 func (*EveryMember) ProtoMessage() {}
 
 func (x *EveryMember) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[6]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1500,7 +1683,7 @@ func (x *EveryMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EveryMember.ProtoReflect.Descriptor instead.
 func (*EveryMember) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{6}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{7}
 }
 
 // Check that determines whether a service is ready.
@@ -1521,7 +1704,7 @@ type Readiness struct {
 
 func (x *Readiness) Reset() {
 	*x = Readiness{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[7]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1533,7 +1716,7 @@ func (x *Readiness) String() string {
 func (*Readiness) ProtoMessage() {}
 
 func (x *Readiness) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[7]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1546,7 +1729,7 @@ func (x *Readiness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Readiness.ProtoReflect.Descriptor instead.
 func (*Readiness) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{7}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Readiness) GetKind() isReadiness_Kind {
@@ -1608,7 +1791,7 @@ type NotifyReadiness struct {
 
 func (x *NotifyReadiness) Reset() {
 	*x = NotifyReadiness{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[8]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1620,7 +1803,7 @@ func (x *NotifyReadiness) String() string {
 func (*NotifyReadiness) ProtoMessage() {}
 
 func (x *NotifyReadiness) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[8]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1633,7 +1816,7 @@ func (x *NotifyReadiness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyReadiness.ProtoReflect.Descriptor instead.
 func (*NotifyReadiness) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{8}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{9}
 }
 
 // A check of a service. Connections are not encrypted.
@@ -1656,7 +1839,7 @@ type Check struct {
 
 func (x *Check) Reset() {
 	*x = Check{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[9]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1668,7 +1851,7 @@ func (x *Check) String() string {
 func (*Check) ProtoMessage() {}
 
 func (x *Check) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[9]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1681,7 +1864,7 @@ func (x *Check) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Check.ProtoReflect.Descriptor instead.
 func (*Check) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{9}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Check) GetKind() isCheck_Kind {
@@ -1780,7 +1963,7 @@ type GrpcCheck struct {
 
 func (x *GrpcCheck) Reset() {
 	*x = GrpcCheck{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[10]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1792,7 +1975,7 @@ func (x *GrpcCheck) String() string {
 func (*GrpcCheck) ProtoMessage() {}
 
 func (x *GrpcCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[10]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1805,7 +1988,7 @@ func (x *GrpcCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrpcCheck.ProtoReflect.Descriptor instead.
 func (*GrpcCheck) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{10}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GrpcCheck) GetAddress() string {
@@ -1834,7 +2017,7 @@ type CommandCheck struct {
 
 func (x *CommandCheck) Reset() {
 	*x = CommandCheck{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[11]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1846,7 +2029,7 @@ func (x *CommandCheck) String() string {
 func (*CommandCheck) ProtoMessage() {}
 
 func (x *CommandCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[11]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1859,7 +2042,7 @@ func (x *CommandCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandCheck.ProtoReflect.Descriptor instead.
 func (*CommandCheck) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{11}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CommandCheck) GetCommand() []string {
@@ -1885,7 +2068,7 @@ type HealthCheck struct {
 
 func (x *HealthCheck) Reset() {
 	*x = HealthCheck{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[12]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1897,7 +2080,7 @@ func (x *HealthCheck) String() string {
 func (*HealthCheck) ProtoMessage() {}
 
 func (x *HealthCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[12]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1910,7 +2093,7 @@ func (x *HealthCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheck.ProtoReflect.Descriptor instead.
 func (*HealthCheck) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{12}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *HealthCheck) GetCheck() *Check {
@@ -1953,7 +2136,7 @@ type RestartPolicy struct {
 
 func (x *RestartPolicy) Reset() {
 	*x = RestartPolicy{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[13]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1965,7 +2148,7 @@ func (x *RestartPolicy) String() string {
 func (*RestartPolicy) ProtoMessage() {}
 
 func (x *RestartPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[13]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1978,7 +2161,7 @@ func (x *RestartPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPolicy.ProtoReflect.Descriptor instead.
 func (*RestartPolicy) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{13}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RestartPolicy) GetTries() uint32 {
@@ -2022,7 +2205,7 @@ type LogLimits struct {
 
 func (x *LogLimits) Reset() {
 	*x = LogLimits{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[14]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2034,7 +2217,7 @@ func (x *LogLimits) String() string {
 func (*LogLimits) ProtoMessage() {}
 
 func (x *LogLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[14]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2047,7 +2230,7 @@ func (x *LogLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogLimits.ProtoReflect.Descriptor instead.
 func (*LogLimits) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{14}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *LogLimits) GetBytes() uint64 {
@@ -2084,7 +2267,7 @@ type DefinedService struct {
 
 func (x *DefinedService) Reset() {
 	*x = DefinedService{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[15]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2096,7 +2279,7 @@ func (x *DefinedService) String() string {
 func (*DefinedService) ProtoMessage() {}
 
 func (x *DefinedService) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[15]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2109,7 +2292,7 @@ func (x *DefinedService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefinedService.ProtoReflect.Descriptor instead.
 func (*DefinedService) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{15}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DefinedService) GetService() *Service {
@@ -2165,7 +2348,7 @@ type ApplyServicesRequest struct {
 
 func (x *ApplyServicesRequest) Reset() {
 	*x = ApplyServicesRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[16]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2177,7 +2360,7 @@ func (x *ApplyServicesRequest) String() string {
 func (*ApplyServicesRequest) ProtoMessage() {}
 
 func (x *ApplyServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[16]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2190,7 +2373,7 @@ func (x *ApplyServicesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyServicesRequest.ProtoReflect.Descriptor instead.
 func (*ApplyServicesRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{16}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ApplyServicesRequest) GetServices() []*Service {
@@ -2245,7 +2428,7 @@ type ApplyServicesResponse struct {
 
 func (x *ApplyServicesResponse) Reset() {
 	*x = ApplyServicesResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[17]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2257,7 +2440,7 @@ func (x *ApplyServicesResponse) String() string {
 func (*ApplyServicesResponse) ProtoMessage() {}
 
 func (x *ApplyServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[17]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2270,7 +2453,7 @@ func (x *ApplyServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyServicesResponse.ProtoReflect.Descriptor instead.
 func (*ApplyServicesResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{17}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ApplyServicesResponse) GetHeader() *ResponseHeader {
@@ -2335,7 +2518,7 @@ type FailoverTime struct {
 
 func (x *FailoverTime) Reset() {
 	*x = FailoverTime{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[18]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2347,7 +2530,7 @@ func (x *FailoverTime) String() string {
 func (*FailoverTime) ProtoMessage() {}
 
 func (x *FailoverTime) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[18]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2360,7 +2543,7 @@ func (x *FailoverTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverTime.ProtoReflect.Descriptor instead.
 func (*FailoverTime) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{18}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FailoverTime) GetService() string {
@@ -2394,7 +2577,7 @@ type ServiceChange struct {
 
 func (x *ServiceChange) Reset() {
 	*x = ServiceChange{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[19]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2406,7 +2589,7 @@ func (x *ServiceChange) String() string {
 func (*ServiceChange) ProtoMessage() {}
 
 func (x *ServiceChange) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[19]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2419,7 +2602,7 @@ func (x *ServiceChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceChange.ProtoReflect.Descriptor instead.
 func (*ServiceChange) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{19}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ServiceChange) GetName() string {
@@ -2469,7 +2652,7 @@ type Shift struct {
 
 func (x *Shift) Reset() {
 	*x = Shift{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[20]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2481,7 +2664,7 @@ func (x *Shift) String() string {
 func (*Shift) ProtoMessage() {}
 
 func (x *Shift) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[20]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2494,7 +2677,7 @@ func (x *Shift) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shift.ProtoReflect.Descriptor instead.
 func (*Shift) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{20}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Shift) GetService() string {
@@ -2546,7 +2729,7 @@ type ListServicesRequest struct {
 
 func (x *ListServicesRequest) Reset() {
 	*x = ListServicesRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[21]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2558,7 +2741,7 @@ func (x *ListServicesRequest) String() string {
 func (*ListServicesRequest) ProtoMessage() {}
 
 func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[21]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2571,7 +2754,7 @@ func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesRequest.ProtoReflect.Descriptor instead.
 func (*ListServicesRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{21}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListServicesRequest) GetPageSize() uint32 {
@@ -2609,7 +2792,7 @@ type ListServicesResponse struct {
 
 func (x *ListServicesResponse) Reset() {
 	*x = ListServicesResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[22]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2621,7 +2804,7 @@ func (x *ListServicesResponse) String() string {
 func (*ListServicesResponse) ProtoMessage() {}
 
 func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[22]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2634,7 +2817,7 @@ func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesResponse.ProtoReflect.Descriptor instead.
 func (*ListServicesResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{22}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListServicesResponse) GetHeader() *ResponseHeader {
@@ -2692,7 +2875,7 @@ type DrainedNode struct {
 
 func (x *DrainedNode) Reset() {
 	*x = DrainedNode{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[23]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2704,7 +2887,7 @@ func (x *DrainedNode) String() string {
 func (*DrainedNode) ProtoMessage() {}
 
 func (x *DrainedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[23]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2717,7 +2900,7 @@ func (x *DrainedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainedNode.ProtoReflect.Descriptor instead.
 func (*DrainedNode) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{23}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DrainedNode) GetNodeName() string {
@@ -2762,7 +2945,7 @@ type ControlServiceRequest struct {
 
 func (x *ControlServiceRequest) Reset() {
 	*x = ControlServiceRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[24]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2774,7 +2957,7 @@ func (x *ControlServiceRequest) String() string {
 func (*ControlServiceRequest) ProtoMessage() {}
 
 func (x *ControlServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[24]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2787,7 +2970,7 @@ func (x *ControlServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlServiceRequest.ProtoReflect.Descriptor instead.
 func (*ControlServiceRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{24}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ControlServiceRequest) GetAction() isControlServiceRequest_Action {
@@ -3043,7 +3226,7 @@ type Maintenance struct {
 
 func (x *Maintenance) Reset() {
 	*x = Maintenance{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[25]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3055,7 +3238,7 @@ func (x *Maintenance) String() string {
 func (*Maintenance) ProtoMessage() {}
 
 func (x *Maintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[25]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3068,7 +3251,7 @@ func (x *Maintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Maintenance.ProtoReflect.Descriptor instead.
 func (*Maintenance) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{25}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Maintenance) GetNodeName() string {
@@ -3107,7 +3290,7 @@ type MoveService struct {
 
 func (x *MoveService) Reset() {
 	*x = MoveService{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[26]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3119,7 +3302,7 @@ func (x *MoveService) String() string {
 func (*MoveService) ProtoMessage() {}
 
 func (x *MoveService) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[26]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3132,7 +3315,7 @@ func (x *MoveService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveService.ProtoReflect.Descriptor instead.
 func (*MoveService) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{26}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *MoveService) GetService() string {
@@ -3171,7 +3354,7 @@ type RestartInstance struct {
 
 func (x *RestartInstance) Reset() {
 	*x = RestartInstance{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[27]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3183,7 +3366,7 @@ func (x *RestartInstance) String() string {
 func (*RestartInstance) ProtoMessage() {}
 
 func (x *RestartInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[27]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3196,7 +3379,7 @@ func (x *RestartInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartInstance.ProtoReflect.Descriptor instead.
 func (*RestartInstance) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{27}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RestartInstance) GetService() string {
@@ -3236,7 +3419,7 @@ type RollBackService struct {
 
 func (x *RollBackService) Reset() {
 	*x = RollBackService{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[28]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3248,7 +3431,7 @@ func (x *RollBackService) String() string {
 func (*RollBackService) ProtoMessage() {}
 
 func (x *RollBackService) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[28]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3261,7 +3444,7 @@ func (x *RollBackService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackService.ProtoReflect.Descriptor instead.
 func (*RollBackService) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{28}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RollBackService) GetService() string {
@@ -3294,7 +3477,7 @@ type ShutDownCluster struct {
 
 func (x *ShutDownCluster) Reset() {
 	*x = ShutDownCluster{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[29]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3306,7 +3489,7 @@ func (x *ShutDownCluster) String() string {
 func (*ShutDownCluster) ProtoMessage() {}
 
 func (x *ShutDownCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[29]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3319,7 +3502,7 @@ func (x *ShutDownCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutDownCluster.ProtoReflect.Descriptor instead.
 func (*ShutDownCluster) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{29}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{30}
 }
 
 // Disables a service.
@@ -3335,7 +3518,7 @@ type DisableService struct {
 
 func (x *DisableService) Reset() {
 	*x = DisableService{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[30]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3347,7 +3530,7 @@ func (x *DisableService) String() string {
 func (*DisableService) ProtoMessage() {}
 
 func (x *DisableService) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[30]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3360,7 +3543,7 @@ func (x *DisableService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableService.ProtoReflect.Descriptor instead.
 func (*DisableService) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{30}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DisableService) GetService() string {
@@ -3390,7 +3573,7 @@ type DrainNode struct {
 
 func (x *DrainNode) Reset() {
 	*x = DrainNode{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[31]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3402,7 +3585,7 @@ func (x *DrainNode) String() string {
 func (*DrainNode) ProtoMessage() {}
 
 func (x *DrainNode) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[31]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3415,7 +3598,7 @@ func (x *DrainNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainNode.ProtoReflect.Descriptor instead.
 func (*DrainNode) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{31}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *DrainNode) GetNodeName() string {
@@ -3445,7 +3628,7 @@ type ControlServiceResponse struct {
 
 func (x *ControlServiceResponse) Reset() {
 	*x = ControlServiceResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[32]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3457,7 +3640,7 @@ func (x *ControlServiceResponse) String() string {
 func (*ControlServiceResponse) ProtoMessage() {}
 
 func (x *ControlServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[32]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3470,7 +3653,7 @@ func (x *ControlServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlServiceResponse.ProtoReflect.Descriptor instead.
 func (*ControlServiceResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{32}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ControlServiceResponse) GetHeader() *ResponseHeader {
@@ -3525,14 +3708,16 @@ type Recovery struct {
 	// True while the whole cluster shuts down.
 	ShuttingDown bool `protobuf:"varint,17,opt,name=shutting_down,json=shuttingDown,proto3" json:"shutting_down,omitempty"`
 	// Instances that have failed to stop. They start nowhere else.
-	FailedStops   []*ServiceInstance `protobuf:"bytes,18,rep,name=failed_stops,json=failedStops,proto3" json:"failed_stops,omitempty"`
+	FailedStops []*ServiceInstance `protobuf:"bytes,18,rep,name=failed_stops,json=failedStops,proto3" json:"failed_stops,omitempty"`
+	// Instances of the services with a promoted role, sorted by service and node.
+	Replicas      []*Replica `protobuf:"bytes,19,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Recovery) Reset() {
 	*x = Recovery{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[33]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3544,7 +3729,7 @@ func (x *Recovery) String() string {
 func (*Recovery) ProtoMessage() {}
 
 func (x *Recovery) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[33]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3557,7 +3742,7 @@ func (x *Recovery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recovery.ProtoReflect.Descriptor instead.
 func (*Recovery) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{33}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Recovery) GetEpoch() uint64 {
@@ -3686,6 +3871,86 @@ func (x *Recovery) GetFailedStops() []*ServiceInstance {
 	return nil
 }
 
+func (x *Recovery) GetReplicas() []*Replica {
+	if x != nil {
+		return x.Replicas
+	}
+	return nil
+}
+
+// A running instance of a service with a promoted role.
+type Replica struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the service.
+	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// Name of the node.
+	NodeName string `protobuf:"bytes,2,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
+	// True if the instance is promoted.
+	Promoted bool `protobuf:"varint,3,opt,name=promoted,proto3" json:"promoted,omitempty"`
+	// Score of the instance; unset if it has none.
+	Score         *int64 `protobuf:"zigzag64,4,opt,name=score,proto3,oneof" json:"score,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Replica) Reset() {
+	*x = Replica{}
+	mi := &file_quorate_v1_recovery_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Replica) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Replica) ProtoMessage() {}
+
+func (x *Replica) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_recovery_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Replica.ProtoReflect.Descriptor instead.
+func (*Replica) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *Replica) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *Replica) GetNodeName() string {
+	if x != nil {
+		return x.NodeName
+	}
+	return ""
+}
+
+func (x *Replica) GetPromoted() bool {
+	if x != nil {
+		return x.Promoted
+	}
+	return false
+}
+
+func (x *Replica) GetScore() int64 {
+	if x != nil && x.Score != nil {
+		return *x.Score
+	}
+	return 0
+}
+
 // A rolling change.
 type Rollout struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3701,7 +3966,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[34]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3713,7 +3978,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[34]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3726,7 +3991,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{34}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Rollout) GetService() string {
@@ -3767,7 +4032,7 @@ type RecoveryNode struct {
 
 func (x *RecoveryNode) Reset() {
 	*x = RecoveryNode{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[35]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3779,7 +4044,7 @@ func (x *RecoveryNode) String() string {
 func (*RecoveryNode) ProtoMessage() {}
 
 func (x *RecoveryNode) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[35]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3792,7 +4057,7 @@ func (x *RecoveryNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryNode.ProtoReflect.Descriptor instead.
 func (*RecoveryNode) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{35}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RecoveryNode) GetNodeName() string {
@@ -3842,7 +4107,7 @@ type ParticipantStatus struct {
 
 func (x *ParticipantStatus) Reset() {
 	*x = ParticipantStatus{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[36]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3854,7 +4119,7 @@ func (x *ParticipantStatus) String() string {
 func (*ParticipantStatus) ProtoMessage() {}
 
 func (x *ParticipantStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[36]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3867,7 +4132,7 @@ func (x *ParticipantStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParticipantStatus.ProtoReflect.Descriptor instead.
 func (*ParticipantStatus) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{36}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ParticipantStatus) GetName() string {
@@ -3908,7 +4173,8 @@ func (x *ParticipantStatus) GetIsolated() bool {
 // An instance of a service.
 type ServiceInstance struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name of the service.
+	// Name of the service, or of its role, as in "db:promoted". A role starts with its promotion, and stops with its
+	// demotion.
 	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	// Number of the instance, from 0.
 	Instance uint32 `protobuf:"varint,2,opt,name=instance,proto3" json:"instance,omitempty"`
@@ -3937,7 +4203,7 @@ type ServiceInstance struct {
 
 func (x *ServiceInstance) Reset() {
 	*x = ServiceInstance{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[37]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3949,7 +4215,7 @@ func (x *ServiceInstance) String() string {
 func (*ServiceInstance) ProtoMessage() {}
 
 func (x *ServiceInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[37]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3962,7 +4228,7 @@ func (x *ServiceInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceInstance.ProtoReflect.Descriptor instead.
 func (*ServiceInstance) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{37}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ServiceInstance) GetService() string {
@@ -4057,7 +4323,7 @@ type UnplacedInstance struct {
 
 func (x *UnplacedInstance) Reset() {
 	*x = UnplacedInstance{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[38]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4069,7 +4335,7 @@ func (x *UnplacedInstance) String() string {
 func (*UnplacedInstance) ProtoMessage() {}
 
 func (x *UnplacedInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[38]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4082,7 +4348,7 @@ func (x *UnplacedInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnplacedInstance.ProtoReflect.Descriptor instead.
 func (*UnplacedInstance) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{38}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *UnplacedInstance) GetService() string {
@@ -4119,7 +4385,7 @@ type PlacementObstacle struct {
 
 func (x *PlacementObstacle) Reset() {
 	*x = PlacementObstacle{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[39]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4131,7 +4397,7 @@ func (x *PlacementObstacle) String() string {
 func (*PlacementObstacle) ProtoMessage() {}
 
 func (x *PlacementObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[39]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4144,7 +4410,7 @@ func (x *PlacementObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementObstacle.ProtoReflect.Descriptor instead.
 func (*PlacementObstacle) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{39}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PlacementObstacle) GetNodeName() string {
@@ -4174,7 +4440,7 @@ type BlockedService struct {
 
 func (x *BlockedService) Reset() {
 	*x = BlockedService{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[40]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4186,7 +4452,7 @@ func (x *BlockedService) String() string {
 func (*BlockedService) ProtoMessage() {}
 
 func (x *BlockedService) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[40]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4199,7 +4465,7 @@ func (x *BlockedService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockedService.ProtoReflect.Descriptor instead.
 func (*BlockedService) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{40}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *BlockedService) GetService() string {
@@ -4231,7 +4497,7 @@ type RecoveryWait struct {
 
 func (x *RecoveryWait) Reset() {
 	*x = RecoveryWait{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[41]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4243,7 +4509,7 @@ func (x *RecoveryWait) String() string {
 func (*RecoveryWait) ProtoMessage() {}
 
 func (x *RecoveryWait) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[41]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4256,7 +4522,7 @@ func (x *RecoveryWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryWait.ProtoReflect.Descriptor instead.
 func (*RecoveryWait) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{41}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RecoveryWait) GetNodeName() string {
@@ -4289,7 +4555,7 @@ type GetRecoveryRequest struct {
 
 func (x *GetRecoveryRequest) Reset() {
 	*x = GetRecoveryRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[42]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4301,7 +4567,7 @@ func (x *GetRecoveryRequest) String() string {
 func (*GetRecoveryRequest) ProtoMessage() {}
 
 func (x *GetRecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[42]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4314,7 +4580,7 @@ func (x *GetRecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecoveryRequest.ProtoReflect.Descriptor instead.
 func (*GetRecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{42}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{44}
 }
 
 // Response message for GetRecovery.
@@ -4330,7 +4596,7 @@ type GetRecoveryResponse struct {
 
 func (x *GetRecoveryResponse) Reset() {
 	*x = GetRecoveryResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[43]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4342,7 +4608,7 @@ func (x *GetRecoveryResponse) String() string {
 func (*GetRecoveryResponse) ProtoMessage() {}
 
 func (x *GetRecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[43]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4355,7 +4621,7 @@ func (x *GetRecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecoveryResponse.ProtoReflect.Descriptor instead.
 func (*GetRecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{43}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *GetRecoveryResponse) GetHeader() *ResponseHeader {
@@ -4384,7 +4650,7 @@ type WatchRecoveryRequest struct {
 
 func (x *WatchRecoveryRequest) Reset() {
 	*x = WatchRecoveryRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[44]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4396,7 +4662,7 @@ func (x *WatchRecoveryRequest) String() string {
 func (*WatchRecoveryRequest) ProtoMessage() {}
 
 func (x *WatchRecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[44]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4409,7 +4675,7 @@ func (x *WatchRecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRecoveryRequest.ProtoReflect.Descriptor instead.
 func (*WatchRecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{44}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *WatchRecoveryRequest) GetRequireQuorum() bool {
@@ -4438,7 +4704,7 @@ type WatchRecoveryResponse struct {
 
 func (x *WatchRecoveryResponse) Reset() {
 	*x = WatchRecoveryResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[45]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4450,7 +4716,7 @@ func (x *WatchRecoveryResponse) String() string {
 func (*WatchRecoveryResponse) ProtoMessage() {}
 
 func (x *WatchRecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[45]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4463,7 +4729,7 @@ func (x *WatchRecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRecoveryResponse.ProtoReflect.Descriptor instead.
 func (*WatchRecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{45}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *WatchRecoveryResponse) GetHeader() *ResponseHeader {
@@ -4541,7 +4807,7 @@ type NoRecovery struct {
 
 func (x *NoRecovery) Reset() {
 	*x = NoRecovery{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[46]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4553,7 +4819,7 @@ func (x *NoRecovery) String() string {
 func (*NoRecovery) ProtoMessage() {}
 
 func (x *NoRecovery) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[46]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4566,7 +4832,7 @@ func (x *NoRecovery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoRecovery.ProtoReflect.Descriptor instead.
 func (*NoRecovery) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{46}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{48}
 }
 
 // Request message for ExplainRecovery.
@@ -4582,7 +4848,7 @@ type ExplainRecoveryRequest struct {
 
 func (x *ExplainRecoveryRequest) Reset() {
 	*x = ExplainRecoveryRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[47]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4594,7 +4860,7 @@ func (x *ExplainRecoveryRequest) String() string {
 func (*ExplainRecoveryRequest) ProtoMessage() {}
 
 func (x *ExplainRecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[47]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4607,7 +4873,7 @@ func (x *ExplainRecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRecoveryRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{47}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ExplainRecoveryRequest) GetFailedNodes() []string {
@@ -4639,7 +4905,7 @@ type ExplainRecoveryResponse struct {
 
 func (x *ExplainRecoveryResponse) Reset() {
 	*x = ExplainRecoveryResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[48]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4651,7 +4917,7 @@ func (x *ExplainRecoveryResponse) String() string {
 func (*ExplainRecoveryResponse) ProtoMessage() {}
 
 func (x *ExplainRecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[48]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4664,7 +4930,7 @@ func (x *ExplainRecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRecoveryResponse.ProtoReflect.Descriptor instead.
 func (*ExplainRecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{48}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ExplainRecoveryResponse) GetHeader() *ResponseHeader {
@@ -4710,7 +4976,7 @@ type ReadServiceOutputRequest struct {
 
 func (x *ReadServiceOutputRequest) Reset() {
 	*x = ReadServiceOutputRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[49]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4722,7 +4988,7 @@ func (x *ReadServiceOutputRequest) String() string {
 func (*ReadServiceOutputRequest) ProtoMessage() {}
 
 func (x *ReadServiceOutputRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[49]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4735,7 +5001,7 @@ func (x *ReadServiceOutputRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadServiceOutputRequest.ProtoReflect.Descriptor instead.
 func (*ReadServiceOutputRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{49}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ReadServiceOutputRequest) GetService() string {
@@ -4798,7 +5064,7 @@ type ReadServiceOutputResponse struct {
 
 func (x *ReadServiceOutputResponse) Reset() {
 	*x = ReadServiceOutputResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[50]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4810,7 +5076,7 @@ func (x *ReadServiceOutputResponse) String() string {
 func (*ReadServiceOutputResponse) ProtoMessage() {}
 
 func (x *ReadServiceOutputResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[50]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4823,7 +5089,7 @@ func (x *ReadServiceOutputResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadServiceOutputResponse.ProtoReflect.Descriptor instead.
 func (*ReadServiceOutputResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{50}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ReadServiceOutputResponse) GetHeader() *ResponseHeader {
@@ -4873,7 +5139,7 @@ type OutputLine struct {
 
 func (x *OutputLine) Reset() {
 	*x = OutputLine{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[51]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4885,7 +5151,7 @@ func (x *OutputLine) String() string {
 func (*OutputLine) ProtoMessage() {}
 
 func (x *OutputLine) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[51]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4898,7 +5164,7 @@ func (x *OutputLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutputLine.ProtoReflect.Descriptor instead.
 func (*OutputLine) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{51}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *OutputLine) GetTime() *timestamppb.Timestamp {
@@ -4947,7 +5213,7 @@ type ListServiceAgentsRequest struct {
 
 func (x *ListServiceAgentsRequest) Reset() {
 	*x = ListServiceAgentsRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[52]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4959,7 +5225,7 @@ func (x *ListServiceAgentsRequest) String() string {
 func (*ListServiceAgentsRequest) ProtoMessage() {}
 
 func (x *ListServiceAgentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[52]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4972,7 +5238,7 @@ func (x *ListServiceAgentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceAgentsRequest.ProtoReflect.Descriptor instead.
 func (*ListServiceAgentsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{52}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ListServiceAgentsRequest) GetAgent() string {
@@ -4995,7 +5261,7 @@ type ListServiceAgentsResponse struct {
 
 func (x *ListServiceAgentsResponse) Reset() {
 	*x = ListServiceAgentsResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[53]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5007,7 +5273,7 @@ func (x *ListServiceAgentsResponse) String() string {
 func (*ListServiceAgentsResponse) ProtoMessage() {}
 
 func (x *ListServiceAgentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[53]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5020,7 +5286,7 @@ func (x *ListServiceAgentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceAgentsResponse.ProtoReflect.Descriptor instead.
 func (*ListServiceAgentsResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{53}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ListServiceAgentsResponse) GetHeader() *ResponseHeader {
@@ -5056,7 +5322,7 @@ type ServiceAgent struct {
 
 func (x *ServiceAgent) Reset() {
 	*x = ServiceAgent{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[54]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5068,7 +5334,7 @@ func (x *ServiceAgent) String() string {
 func (*ServiceAgent) ProtoMessage() {}
 
 func (x *ServiceAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[54]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5081,7 +5347,7 @@ func (x *ServiceAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceAgent.ProtoReflect.Descriptor instead.
 func (*ServiceAgent) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{54}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ServiceAgent) GetName() string {
@@ -5140,7 +5406,7 @@ type AgentParameter struct {
 
 func (x *AgentParameter) Reset() {
 	*x = AgentParameter{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[55]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5152,7 +5418,7 @@ func (x *AgentParameter) String() string {
 func (*AgentParameter) ProtoMessage() {}
 
 func (x *AgentParameter) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[55]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5165,7 +5431,7 @@ func (x *AgentParameter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentParameter.ProtoReflect.Descriptor instead.
 func (*AgentParameter) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{55}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *AgentParameter) GetName() string {
@@ -5225,7 +5491,7 @@ type AgentAction struct {
 
 func (x *AgentAction) Reset() {
 	*x = AgentAction{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[56]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5237,7 +5503,7 @@ func (x *AgentAction) String() string {
 func (*AgentAction) ProtoMessage() {}
 
 func (x *AgentAction) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[56]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5250,7 +5516,7 @@ func (x *AgentAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentAction.ProtoReflect.Descriptor instead.
 func (*AgentAction) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{56}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *AgentAction) GetName() string {
@@ -5290,7 +5556,7 @@ type ParticipateRequest struct {
 
 func (x *ParticipateRequest) Reset() {
 	*x = ParticipateRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[57]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5302,7 +5568,7 @@ func (x *ParticipateRequest) String() string {
 func (*ParticipateRequest) ProtoMessage() {}
 
 func (x *ParticipateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[57]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5315,7 +5581,7 @@ func (x *ParticipateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParticipateRequest.ProtoReflect.Descriptor instead.
 func (*ParticipateRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{57}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ParticipateRequest) GetMessage() isParticipateRequest_Message {
@@ -5381,7 +5647,7 @@ type Participant struct {
 
 func (x *Participant) Reset() {
 	*x = Participant{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[58]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5393,7 +5659,7 @@ func (x *Participant) String() string {
 func (*Participant) ProtoMessage() {}
 
 func (x *Participant) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[58]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5406,7 +5672,7 @@ func (x *Participant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Participant.ProtoReflect.Descriptor instead.
 func (*Participant) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{58}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Participant) GetName() string {
@@ -5457,7 +5723,7 @@ type PhaseDone struct {
 
 func (x *PhaseDone) Reset() {
 	*x = PhaseDone{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[59]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5469,7 +5735,7 @@ func (x *PhaseDone) String() string {
 func (*PhaseDone) ProtoMessage() {}
 
 func (x *PhaseDone) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[59]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5482,7 +5748,7 @@ func (x *PhaseDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PhaseDone.ProtoReflect.Descriptor instead.
 func (*PhaseDone) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{59}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *PhaseDone) GetEpoch() uint64 {
@@ -5518,7 +5784,7 @@ type ParticipateResponse struct {
 
 func (x *ParticipateResponse) Reset() {
 	*x = ParticipateResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[60]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5530,7 +5796,7 @@ func (x *ParticipateResponse) String() string {
 func (*ParticipateResponse) ProtoMessage() {}
 
 func (x *ParticipateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[60]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5543,7 +5809,7 @@ func (x *ParticipateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParticipateResponse.ProtoReflect.Descriptor instead.
 func (*ParticipateResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{60}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ParticipateResponse) GetHeader() *ResponseHeader {
@@ -5626,7 +5892,7 @@ type PhaseOrder struct {
 
 func (x *PhaseOrder) Reset() {
 	*x = PhaseOrder{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[61]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5638,7 +5904,7 @@ func (x *PhaseOrder) String() string {
 func (*PhaseOrder) ProtoMessage() {}
 
 func (x *PhaseOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[61]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5651,7 +5917,7 @@ func (x *PhaseOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PhaseOrder.ProtoReflect.Descriptor instead.
 func (*PhaseOrder) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{61}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *PhaseOrder) GetEpoch() uint64 {
@@ -5679,7 +5945,7 @@ type Isolated struct {
 
 func (x *Isolated) Reset() {
 	*x = Isolated{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[62]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5691,7 +5957,7 @@ func (x *Isolated) String() string {
 func (*Isolated) ProtoMessage() {}
 
 func (x *Isolated) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[62]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5704,7 +5970,7 @@ func (x *Isolated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Isolated.ProtoReflect.Descriptor instead.
 func (*Isolated) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{62}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Isolated) GetPhase() Phase {
@@ -5719,7 +5985,7 @@ var File_quorate_v1_recovery_proto protoreflect.FileDescriptor
 const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\n" +
 	"\x19quorate/v1/recovery.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x18quorate/v1/fencing.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\xad\f\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x18quorate/v1/fencing.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\x8f\r\n" +
 	"\aService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12/\n" +
@@ -5755,12 +6021,29 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\x0fmonitor_timeout\x18\x1d \x01(\v2\x19.google.protobuf.DurationR\x0emonitorTimeout\x12-\n" +
 	"\afencing\x18\x1e \x01(\x0e2\x13.quorate.v1.FencingR\afencing\x121\n" +
 	"\x15fence_on_stop_failure\x18\x1f \x01(\bR\x12fenceOnStopFailure\x12\x19\n" +
-	"\x05probe\x18  \x01(\bH\x01R\x05probe\x88\x01\x01\x1a:\n" +
+	"\x05probe\x18  \x01(\bH\x01R\x05probe\x88\x01\x01\x121\n" +
+	"\bpromoted\x18! \x01(\v2\x15.quorate.v1.PromotionR\bpromoted\x12-\n" +
+	"\x12pacemaker_commands\x18\" \x01(\bR\x11pacemakerCommands\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x06\n" +
 	"\x04kindB\b\n" +
-	"\x06_probe\"\xed\x01\n" +
+	"\x06_probe\"\xb7\x03\n" +
+	"\tPromotion\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\rR\x05count\x12\x1c\n" +
+	"\tpreferred\x18\x02 \x03(\tR\tpreferred\x12\x1b\n" +
+	"\tmin_ready\x18\x03 \x01(\rR\bminReady\x12B\n" +
+	"\x0fpromote_timeout\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x0epromoteTimeout\x12@\n" +
+	"\x0edemote_timeout\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\rdemoteTimeout\x12\x18\n" +
+	"\apromote\x18\x06 \x03(\tR\apromote\x12\x16\n" +
+	"\x06demote\x18\a \x03(\tR\x06demote\x12\x14\n" +
+	"\x05score\x18\b \x03(\tR\x05score\x12\x16\n" +
+	"\x06follow\x18\t \x03(\tR\x06follow\x12\x1f\n" +
+	"\vis_promoted\x18\n" +
+	" \x03(\tR\n" +
+	"isPromoted\x125\n" +
+	"\binterval\x18\v \x01(\v2\x19.google.protobuf.DurationR\binterval\x12\x1b\n" +
+	"\tpre_start\x18\f \x03(\tR\bpreStart\"\xed\x01\n" +
 	"\aProgram\x12\x18\n" +
 	"\acommand\x18\x01 \x03(\tR\acommand\x12F\n" +
 	"\venvironment\x18\x02 \x03(\v2$.quorate.v1.Program.EnvironmentEntryR\venvironment\x12\x12\n" +
@@ -5919,7 +6202,7 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"h\n" +
 	"\x16ControlServiceResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1a\n" +
-	"\brevision\x18\x02 \x01(\x04R\brevision\"\x85\x06\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision\"\xb6\x06\n" +
 	"\bRecovery\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12/\n" +
 	"\x05stage\x18\x02 \x01(\x0e2\x19.quorate.v1.RecoveryStageR\x05stage\x12\x14\n" +
@@ -5939,7 +6222,14 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\bwarnings\x18\x0f \x03(\tR\bwarnings\x12/\n" +
 	"\brollouts\x18\x10 \x03(\v2\x13.quorate.v1.RolloutR\brollouts\x12#\n" +
 	"\rshutting_down\x18\x11 \x01(\bR\fshuttingDown\x12>\n" +
-	"\ffailed_stops\x18\x12 \x03(\v2\x1b.quorate.v1.ServiceInstanceR\vfailedStops\"^\n" +
+	"\ffailed_stops\x18\x12 \x03(\v2\x1b.quorate.v1.ServiceInstanceR\vfailedStops\x12/\n" +
+	"\breplicas\x18\x13 \x03(\v2\x13.quorate.v1.ReplicaR\breplicas\"\x81\x01\n" +
+	"\aReplica\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1b\n" +
+	"\tnode_name\x18\x02 \x01(\tR\bnodeName\x12\x1a\n" +
+	"\bpromoted\x18\x03 \x01(\bR\bpromoted\x12\x19\n" +
+	"\x05score\x18\x04 \x01(\x12H\x00R\x05score\x88\x01\x01B\b\n" +
+	"\x06_score\"^\n" +
 	"\aRollout\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12!\n" +
 	"\fqueued_nodes\x18\x02 \x03(\tR\vqueuedNodes\x12\x16\n" +
@@ -6163,7 +6453,7 @@ func file_quorate_v1_recovery_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_recovery_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_quorate_v1_recovery_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
+var file_quorate_v1_recovery_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
 var file_quorate_v1_recovery_proto_goTypes = []any{
 	(WithoutQuorum)(0),                // 0: quorate.v1.WithoutQuorum
 	(Failover)(0),                     // 1: quorate.v1.Failover
@@ -6177,209 +6467,216 @@ var file_quorate_v1_recovery_proto_goTypes = []any{
 	(Phase)(0),                        // 9: quorate.v1.Phase
 	(LatePolicy)(0),                   // 10: quorate.v1.LatePolicy
 	(*Service)(nil),                   // 11: quorate.v1.Service
-	(*Program)(nil),                   // 12: quorate.v1.Program
-	(*SystemdUnit)(nil),               // 13: quorate.v1.SystemdUnit
-	(*OcfAgent)(nil),                  // 14: quorate.v1.OcfAgent
-	(*ServiceGroup)(nil),              // 15: quorate.v1.ServiceGroup
-	(*Placement)(nil),                 // 16: quorate.v1.Placement
-	(*EveryMember)(nil),               // 17: quorate.v1.EveryMember
-	(*Readiness)(nil),                 // 18: quorate.v1.Readiness
-	(*NotifyReadiness)(nil),           // 19: quorate.v1.NotifyReadiness
-	(*Check)(nil),                     // 20: quorate.v1.Check
-	(*GrpcCheck)(nil),                 // 21: quorate.v1.GrpcCheck
-	(*CommandCheck)(nil),              // 22: quorate.v1.CommandCheck
-	(*HealthCheck)(nil),               // 23: quorate.v1.HealthCheck
-	(*RestartPolicy)(nil),             // 24: quorate.v1.RestartPolicy
-	(*LogLimits)(nil),                 // 25: quorate.v1.LogLimits
-	(*DefinedService)(nil),            // 26: quorate.v1.DefinedService
-	(*ApplyServicesRequest)(nil),      // 27: quorate.v1.ApplyServicesRequest
-	(*ApplyServicesResponse)(nil),     // 28: quorate.v1.ApplyServicesResponse
-	(*FailoverTime)(nil),              // 29: quorate.v1.FailoverTime
-	(*ServiceChange)(nil),             // 30: quorate.v1.ServiceChange
-	(*Shift)(nil),                     // 31: quorate.v1.Shift
-	(*ListServicesRequest)(nil),       // 32: quorate.v1.ListServicesRequest
-	(*ListServicesResponse)(nil),      // 33: quorate.v1.ListServicesResponse
-	(*DrainedNode)(nil),               // 34: quorate.v1.DrainedNode
-	(*ControlServiceRequest)(nil),     // 35: quorate.v1.ControlServiceRequest
-	(*Maintenance)(nil),               // 36: quorate.v1.Maintenance
-	(*MoveService)(nil),               // 37: quorate.v1.MoveService
-	(*RestartInstance)(nil),           // 38: quorate.v1.RestartInstance
-	(*RollBackService)(nil),           // 39: quorate.v1.RollBackService
-	(*ShutDownCluster)(nil),           // 40: quorate.v1.ShutDownCluster
-	(*DisableService)(nil),            // 41: quorate.v1.DisableService
-	(*DrainNode)(nil),                 // 42: quorate.v1.DrainNode
-	(*ControlServiceResponse)(nil),    // 43: quorate.v1.ControlServiceResponse
-	(*Recovery)(nil),                  // 44: quorate.v1.Recovery
-	(*Rollout)(nil),                   // 45: quorate.v1.Rollout
-	(*RecoveryNode)(nil),              // 46: quorate.v1.RecoveryNode
-	(*ParticipantStatus)(nil),         // 47: quorate.v1.ParticipantStatus
-	(*ServiceInstance)(nil),           // 48: quorate.v1.ServiceInstance
-	(*UnplacedInstance)(nil),          // 49: quorate.v1.UnplacedInstance
-	(*PlacementObstacle)(nil),         // 50: quorate.v1.PlacementObstacle
-	(*BlockedService)(nil),            // 51: quorate.v1.BlockedService
-	(*RecoveryWait)(nil),              // 52: quorate.v1.RecoveryWait
-	(*GetRecoveryRequest)(nil),        // 53: quorate.v1.GetRecoveryRequest
-	(*GetRecoveryResponse)(nil),       // 54: quorate.v1.GetRecoveryResponse
-	(*WatchRecoveryRequest)(nil),      // 55: quorate.v1.WatchRecoveryRequest
-	(*WatchRecoveryResponse)(nil),     // 56: quorate.v1.WatchRecoveryResponse
-	(*NoRecovery)(nil),                // 57: quorate.v1.NoRecovery
-	(*ExplainRecoveryRequest)(nil),    // 58: quorate.v1.ExplainRecoveryRequest
-	(*ExplainRecoveryResponse)(nil),   // 59: quorate.v1.ExplainRecoveryResponse
-	(*ReadServiceOutputRequest)(nil),  // 60: quorate.v1.ReadServiceOutputRequest
-	(*ReadServiceOutputResponse)(nil), // 61: quorate.v1.ReadServiceOutputResponse
-	(*OutputLine)(nil),                // 62: quorate.v1.OutputLine
-	(*ListServiceAgentsRequest)(nil),  // 63: quorate.v1.ListServiceAgentsRequest
-	(*ListServiceAgentsResponse)(nil), // 64: quorate.v1.ListServiceAgentsResponse
-	(*ServiceAgent)(nil),              // 65: quorate.v1.ServiceAgent
-	(*AgentParameter)(nil),            // 66: quorate.v1.AgentParameter
-	(*AgentAction)(nil),               // 67: quorate.v1.AgentAction
-	(*ParticipateRequest)(nil),        // 68: quorate.v1.ParticipateRequest
-	(*Participant)(nil),               // 69: quorate.v1.Participant
-	(*PhaseDone)(nil),                 // 70: quorate.v1.PhaseDone
-	(*ParticipateResponse)(nil),       // 71: quorate.v1.ParticipateResponse
-	(*PhaseOrder)(nil),                // 72: quorate.v1.PhaseOrder
-	(*Isolated)(nil),                  // 73: quorate.v1.Isolated
-	nil,                               // 74: quorate.v1.Service.SecretsEntry
-	nil,                               // 75: quorate.v1.Program.EnvironmentEntry
-	nil,                               // 76: quorate.v1.OcfAgent.ParametersEntry
-	nil,                               // 77: quorate.v1.Placement.SelectorEntry
-	(*durationpb.Duration)(nil),       // 78: google.protobuf.Duration
-	(*ResponseHeader)(nil),            // 79: quorate.v1.ResponseHeader
-	(*NodeFencing)(nil),               // 80: quorate.v1.NodeFencing
-	(*Token)(nil),                     // 81: quorate.v1.Token
-	(*Bookmark)(nil),                  // 82: quorate.v1.Bookmark
-	(*timestamppb.Timestamp)(nil),     // 83: google.protobuf.Timestamp
+	(*Promotion)(nil),                 // 12: quorate.v1.Promotion
+	(*Program)(nil),                   // 13: quorate.v1.Program
+	(*SystemdUnit)(nil),               // 14: quorate.v1.SystemdUnit
+	(*OcfAgent)(nil),                  // 15: quorate.v1.OcfAgent
+	(*ServiceGroup)(nil),              // 16: quorate.v1.ServiceGroup
+	(*Placement)(nil),                 // 17: quorate.v1.Placement
+	(*EveryMember)(nil),               // 18: quorate.v1.EveryMember
+	(*Readiness)(nil),                 // 19: quorate.v1.Readiness
+	(*NotifyReadiness)(nil),           // 20: quorate.v1.NotifyReadiness
+	(*Check)(nil),                     // 21: quorate.v1.Check
+	(*GrpcCheck)(nil),                 // 22: quorate.v1.GrpcCheck
+	(*CommandCheck)(nil),              // 23: quorate.v1.CommandCheck
+	(*HealthCheck)(nil),               // 24: quorate.v1.HealthCheck
+	(*RestartPolicy)(nil),             // 25: quorate.v1.RestartPolicy
+	(*LogLimits)(nil),                 // 26: quorate.v1.LogLimits
+	(*DefinedService)(nil),            // 27: quorate.v1.DefinedService
+	(*ApplyServicesRequest)(nil),      // 28: quorate.v1.ApplyServicesRequest
+	(*ApplyServicesResponse)(nil),     // 29: quorate.v1.ApplyServicesResponse
+	(*FailoverTime)(nil),              // 30: quorate.v1.FailoverTime
+	(*ServiceChange)(nil),             // 31: quorate.v1.ServiceChange
+	(*Shift)(nil),                     // 32: quorate.v1.Shift
+	(*ListServicesRequest)(nil),       // 33: quorate.v1.ListServicesRequest
+	(*ListServicesResponse)(nil),      // 34: quorate.v1.ListServicesResponse
+	(*DrainedNode)(nil),               // 35: quorate.v1.DrainedNode
+	(*ControlServiceRequest)(nil),     // 36: quorate.v1.ControlServiceRequest
+	(*Maintenance)(nil),               // 37: quorate.v1.Maintenance
+	(*MoveService)(nil),               // 38: quorate.v1.MoveService
+	(*RestartInstance)(nil),           // 39: quorate.v1.RestartInstance
+	(*RollBackService)(nil),           // 40: quorate.v1.RollBackService
+	(*ShutDownCluster)(nil),           // 41: quorate.v1.ShutDownCluster
+	(*DisableService)(nil),            // 42: quorate.v1.DisableService
+	(*DrainNode)(nil),                 // 43: quorate.v1.DrainNode
+	(*ControlServiceResponse)(nil),    // 44: quorate.v1.ControlServiceResponse
+	(*Recovery)(nil),                  // 45: quorate.v1.Recovery
+	(*Replica)(nil),                   // 46: quorate.v1.Replica
+	(*Rollout)(nil),                   // 47: quorate.v1.Rollout
+	(*RecoveryNode)(nil),              // 48: quorate.v1.RecoveryNode
+	(*ParticipantStatus)(nil),         // 49: quorate.v1.ParticipantStatus
+	(*ServiceInstance)(nil),           // 50: quorate.v1.ServiceInstance
+	(*UnplacedInstance)(nil),          // 51: quorate.v1.UnplacedInstance
+	(*PlacementObstacle)(nil),         // 52: quorate.v1.PlacementObstacle
+	(*BlockedService)(nil),            // 53: quorate.v1.BlockedService
+	(*RecoveryWait)(nil),              // 54: quorate.v1.RecoveryWait
+	(*GetRecoveryRequest)(nil),        // 55: quorate.v1.GetRecoveryRequest
+	(*GetRecoveryResponse)(nil),       // 56: quorate.v1.GetRecoveryResponse
+	(*WatchRecoveryRequest)(nil),      // 57: quorate.v1.WatchRecoveryRequest
+	(*WatchRecoveryResponse)(nil),     // 58: quorate.v1.WatchRecoveryResponse
+	(*NoRecovery)(nil),                // 59: quorate.v1.NoRecovery
+	(*ExplainRecoveryRequest)(nil),    // 60: quorate.v1.ExplainRecoveryRequest
+	(*ExplainRecoveryResponse)(nil),   // 61: quorate.v1.ExplainRecoveryResponse
+	(*ReadServiceOutputRequest)(nil),  // 62: quorate.v1.ReadServiceOutputRequest
+	(*ReadServiceOutputResponse)(nil), // 63: quorate.v1.ReadServiceOutputResponse
+	(*OutputLine)(nil),                // 64: quorate.v1.OutputLine
+	(*ListServiceAgentsRequest)(nil),  // 65: quorate.v1.ListServiceAgentsRequest
+	(*ListServiceAgentsResponse)(nil), // 66: quorate.v1.ListServiceAgentsResponse
+	(*ServiceAgent)(nil),              // 67: quorate.v1.ServiceAgent
+	(*AgentParameter)(nil),            // 68: quorate.v1.AgentParameter
+	(*AgentAction)(nil),               // 69: quorate.v1.AgentAction
+	(*ParticipateRequest)(nil),        // 70: quorate.v1.ParticipateRequest
+	(*Participant)(nil),               // 71: quorate.v1.Participant
+	(*PhaseDone)(nil),                 // 72: quorate.v1.PhaseDone
+	(*ParticipateResponse)(nil),       // 73: quorate.v1.ParticipateResponse
+	(*PhaseOrder)(nil),                // 74: quorate.v1.PhaseOrder
+	(*Isolated)(nil),                  // 75: quorate.v1.Isolated
+	nil,                               // 76: quorate.v1.Service.SecretsEntry
+	nil,                               // 77: quorate.v1.Program.EnvironmentEntry
+	nil,                               // 78: quorate.v1.OcfAgent.ParametersEntry
+	nil,                               // 79: quorate.v1.Placement.SelectorEntry
+	(*durationpb.Duration)(nil),       // 80: google.protobuf.Duration
+	(*ResponseHeader)(nil),            // 81: quorate.v1.ResponseHeader
+	(*NodeFencing)(nil),               // 82: quorate.v1.NodeFencing
+	(*Token)(nil),                     // 83: quorate.v1.Token
+	(*Bookmark)(nil),                  // 84: quorate.v1.Bookmark
+	(*timestamppb.Timestamp)(nil),     // 85: google.protobuf.Timestamp
 }
 var file_quorate_v1_recovery_proto_depIdxs = []int32{
-	12,  // 0: quorate.v1.Service.program:type_name -> quorate.v1.Program
-	12,  // 1: quorate.v1.Service.task:type_name -> quorate.v1.Program
-	13,  // 2: quorate.v1.Service.systemd:type_name -> quorate.v1.SystemdUnit
-	14,  // 3: quorate.v1.Service.ocf:type_name -> quorate.v1.OcfAgent
-	15,  // 4: quorate.v1.Service.site_group:type_name -> quorate.v1.ServiceGroup
-	16,  // 5: quorate.v1.Service.placement:type_name -> quorate.v1.Placement
+	13,  // 0: quorate.v1.Service.program:type_name -> quorate.v1.Program
+	13,  // 1: quorate.v1.Service.task:type_name -> quorate.v1.Program
+	14,  // 2: quorate.v1.Service.systemd:type_name -> quorate.v1.SystemdUnit
+	15,  // 3: quorate.v1.Service.ocf:type_name -> quorate.v1.OcfAgent
+	16,  // 4: quorate.v1.Service.site_group:type_name -> quorate.v1.ServiceGroup
+	17,  // 5: quorate.v1.Service.placement:type_name -> quorate.v1.Placement
 	0,   // 6: quorate.v1.Service.without_quorum:type_name -> quorate.v1.WithoutQuorum
-	78,  // 7: quorate.v1.Service.grace:type_name -> google.protobuf.Duration
-	78,  // 8: quorate.v1.Service.loss_timeout:type_name -> google.protobuf.Duration
+	80,  // 7: quorate.v1.Service.grace:type_name -> google.protobuf.Duration
+	80,  // 8: quorate.v1.Service.loss_timeout:type_name -> google.protobuf.Duration
 	3,   // 9: quorate.v1.Service.in_transition:type_name -> quorate.v1.InTransition
-	18,  // 10: quorate.v1.Service.readiness:type_name -> quorate.v1.Readiness
-	23,  // 11: quorate.v1.Service.health:type_name -> quorate.v1.HealthCheck
-	78,  // 12: quorate.v1.Service.start_timeout:type_name -> google.protobuf.Duration
-	78,  // 13: quorate.v1.Service.stop_timeout:type_name -> google.protobuf.Duration
-	24,  // 14: quorate.v1.Service.restart:type_name -> quorate.v1.RestartPolicy
-	25,  // 15: quorate.v1.Service.log:type_name -> quorate.v1.LogLimits
-	78,  // 16: quorate.v1.Service.outlive_agent:type_name -> google.protobuf.Duration
+	19,  // 10: quorate.v1.Service.readiness:type_name -> quorate.v1.Readiness
+	24,  // 11: quorate.v1.Service.health:type_name -> quorate.v1.HealthCheck
+	80,  // 12: quorate.v1.Service.start_timeout:type_name -> google.protobuf.Duration
+	80,  // 13: quorate.v1.Service.stop_timeout:type_name -> google.protobuf.Duration
+	25,  // 14: quorate.v1.Service.restart:type_name -> quorate.v1.RestartPolicy
+	26,  // 15: quorate.v1.Service.log:type_name -> quorate.v1.LogLimits
+	80,  // 16: quorate.v1.Service.outlive_agent:type_name -> google.protobuf.Duration
 	1,   // 17: quorate.v1.Service.failover:type_name -> quorate.v1.Failover
-	74,  // 18: quorate.v1.Service.secrets:type_name -> quorate.v1.Service.SecretsEntry
-	78,  // 19: quorate.v1.Service.monitor_timeout:type_name -> google.protobuf.Duration
+	76,  // 18: quorate.v1.Service.secrets:type_name -> quorate.v1.Service.SecretsEntry
+	80,  // 19: quorate.v1.Service.monitor_timeout:type_name -> google.protobuf.Duration
 	2,   // 20: quorate.v1.Service.fencing:type_name -> quorate.v1.Fencing
-	75,  // 21: quorate.v1.Program.environment:type_name -> quorate.v1.Program.EnvironmentEntry
-	76,  // 22: quorate.v1.OcfAgent.parameters:type_name -> quorate.v1.OcfAgent.ParametersEntry
-	17,  // 23: quorate.v1.Placement.every_member:type_name -> quorate.v1.EveryMember
-	77,  // 24: quorate.v1.Placement.selector:type_name -> quorate.v1.Placement.SelectorEntry
-	19,  // 25: quorate.v1.Readiness.notify:type_name -> quorate.v1.NotifyReadiness
-	20,  // 26: quorate.v1.Readiness.check:type_name -> quorate.v1.Check
-	78,  // 27: quorate.v1.Readiness.interval:type_name -> google.protobuf.Duration
-	21,  // 28: quorate.v1.Check.grpc:type_name -> quorate.v1.GrpcCheck
-	22,  // 29: quorate.v1.Check.command:type_name -> quorate.v1.CommandCheck
-	78,  // 30: quorate.v1.Check.timeout:type_name -> google.protobuf.Duration
-	20,  // 31: quorate.v1.HealthCheck.check:type_name -> quorate.v1.Check
-	78,  // 32: quorate.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	78,  // 33: quorate.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	78,  // 34: quorate.v1.RestartPolicy.pause:type_name -> google.protobuf.Duration
-	78,  // 35: quorate.v1.RestartPolicy.pause_max:type_name -> google.protobuf.Duration
-	11,  // 36: quorate.v1.DefinedService.service:type_name -> quorate.v1.Service
-	4,   // 37: quorate.v1.DefinedService.intent:type_name -> quorate.v1.ServiceIntent
-	11,  // 38: quorate.v1.ApplyServicesRequest.services:type_name -> quorate.v1.Service
-	79,  // 39: quorate.v1.ApplyServicesResponse.header:type_name -> quorate.v1.ResponseHeader
-	30,  // 40: quorate.v1.ApplyServicesResponse.changes:type_name -> quorate.v1.ServiceChange
-	31,  // 41: quorate.v1.ApplyServicesResponse.shifts:type_name -> quorate.v1.Shift
-	31,  // 42: quorate.v1.ApplyServicesResponse.restarts:type_name -> quorate.v1.Shift
-	29,  // 43: quorate.v1.ApplyServicesResponse.failover_times:type_name -> quorate.v1.FailoverTime
-	78,  // 44: quorate.v1.FailoverTime.time:type_name -> google.protobuf.Duration
-	5,   // 45: quorate.v1.ServiceChange.kind:type_name -> quorate.v1.ChangeKind
-	79,  // 46: quorate.v1.ListServicesResponse.header:type_name -> quorate.v1.ResponseHeader
-	26,  // 47: quorate.v1.ListServicesResponse.services:type_name -> quorate.v1.DefinedService
-	34,  // 48: quorate.v1.ListServicesResponse.drained:type_name -> quorate.v1.DrainedNode
-	36,  // 49: quorate.v1.ListServicesResponse.maintenance:type_name -> quorate.v1.Maintenance
-	37,  // 50: quorate.v1.ControlServiceRequest.move:type_name -> quorate.v1.MoveService
-	41,  // 51: quorate.v1.ControlServiceRequest.disable:type_name -> quorate.v1.DisableService
-	42,  // 52: quorate.v1.ControlServiceRequest.drain:type_name -> quorate.v1.DrainNode
-	36,  // 53: quorate.v1.ControlServiceRequest.maintain:type_name -> quorate.v1.Maintenance
-	36,  // 54: quorate.v1.ControlServiceRequest.end_maintenance:type_name -> quorate.v1.Maintenance
-	38,  // 55: quorate.v1.ControlServiceRequest.restart_instance:type_name -> quorate.v1.RestartInstance
-	39,  // 56: quorate.v1.ControlServiceRequest.roll_back:type_name -> quorate.v1.RollBackService
-	40,  // 57: quorate.v1.ControlServiceRequest.shut_down:type_name -> quorate.v1.ShutDownCluster
-	79,  // 58: quorate.v1.ControlServiceResponse.header:type_name -> quorate.v1.ResponseHeader
-	6,   // 59: quorate.v1.Recovery.stage:type_name -> quorate.v1.RecoveryStage
-	78,  // 60: quorate.v1.Recovery.since:type_name -> google.protobuf.Duration
-	78,  // 61: quorate.v1.Recovery.took:type_name -> google.protobuf.Duration
-	46,  // 62: quorate.v1.Recovery.nodes:type_name -> quorate.v1.RecoveryNode
-	48,  // 63: quorate.v1.Recovery.instances:type_name -> quorate.v1.ServiceInstance
-	49,  // 64: quorate.v1.Recovery.unplaced:type_name -> quorate.v1.UnplacedInstance
-	51,  // 65: quorate.v1.Recovery.blocked:type_name -> quorate.v1.BlockedService
-	52,  // 66: quorate.v1.Recovery.waits:type_name -> quorate.v1.RecoveryWait
-	80,  // 67: quorate.v1.Recovery.fencing:type_name -> quorate.v1.NodeFencing
-	45,  // 68: quorate.v1.Recovery.rollouts:type_name -> quorate.v1.Rollout
-	48,  // 69: quorate.v1.Recovery.failed_stops:type_name -> quorate.v1.ServiceInstance
-	47,  // 70: quorate.v1.RecoveryNode.participants:type_name -> quorate.v1.ParticipantStatus
-	9,   // 71: quorate.v1.ParticipantStatus.phase:type_name -> quorate.v1.Phase
-	7,   // 72: quorate.v1.ServiceInstance.state:type_name -> quorate.v1.InstanceState
-	81,  // 73: quorate.v1.ServiceInstance.token:type_name -> quorate.v1.Token
-	50,  // 74: quorate.v1.UnplacedInstance.obstacles:type_name -> quorate.v1.PlacementObstacle
-	79,  // 75: quorate.v1.GetRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
-	44,  // 76: quorate.v1.GetRecoveryResponse.recovery:type_name -> quorate.v1.Recovery
-	79,  // 77: quorate.v1.WatchRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
-	44,  // 78: quorate.v1.WatchRecoveryResponse.recovery:type_name -> quorate.v1.Recovery
-	57,  // 79: quorate.v1.WatchRecoveryResponse.no_recovery:type_name -> quorate.v1.NoRecovery
-	82,  // 80: quorate.v1.WatchRecoveryResponse.bookmark:type_name -> quorate.v1.Bookmark
-	79,  // 81: quorate.v1.ExplainRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
-	31,  // 82: quorate.v1.ExplainRecoveryResponse.shifts:type_name -> quorate.v1.Shift
-	31,  // 83: quorate.v1.ExplainRecoveryResponse.restarts:type_name -> quorate.v1.Shift
-	78,  // 84: quorate.v1.ReadServiceOutputRequest.wait:type_name -> google.protobuf.Duration
-	79,  // 85: quorate.v1.ReadServiceOutputResponse.header:type_name -> quorate.v1.ResponseHeader
-	62,  // 86: quorate.v1.ReadServiceOutputResponse.lines:type_name -> quorate.v1.OutputLine
-	83,  // 87: quorate.v1.OutputLine.time:type_name -> google.protobuf.Timestamp
-	8,   // 88: quorate.v1.OutputLine.stream:type_name -> quorate.v1.OutputStream
-	79,  // 89: quorate.v1.ListServiceAgentsResponse.header:type_name -> quorate.v1.ResponseHeader
-	65,  // 90: quorate.v1.ListServiceAgentsResponse.agents:type_name -> quorate.v1.ServiceAgent
-	66,  // 91: quorate.v1.ServiceAgent.parameters:type_name -> quorate.v1.AgentParameter
-	67,  // 92: quorate.v1.ServiceAgent.actions:type_name -> quorate.v1.AgentAction
-	78,  // 93: quorate.v1.AgentAction.timeout:type_name -> google.protobuf.Duration
-	78,  // 94: quorate.v1.AgentAction.interval:type_name -> google.protobuf.Duration
-	69,  // 95: quorate.v1.ParticipateRequest.participant:type_name -> quorate.v1.Participant
-	70,  // 96: quorate.v1.ParticipateRequest.done:type_name -> quorate.v1.PhaseDone
-	78,  // 97: quorate.v1.Participant.deadline:type_name -> google.protobuf.Duration
-	10,  // 98: quorate.v1.Participant.late:type_name -> quorate.v1.LatePolicy
-	9,   // 99: quorate.v1.PhaseDone.phase:type_name -> quorate.v1.Phase
-	79,  // 100: quorate.v1.ParticipateResponse.header:type_name -> quorate.v1.ResponseHeader
-	72,  // 101: quorate.v1.ParticipateResponse.order:type_name -> quorate.v1.PhaseOrder
-	73,  // 102: quorate.v1.ParticipateResponse.isolated:type_name -> quorate.v1.Isolated
-	82,  // 103: quorate.v1.ParticipateResponse.bookmark:type_name -> quorate.v1.Bookmark
-	9,   // 104: quorate.v1.PhaseOrder.phase:type_name -> quorate.v1.Phase
-	9,   // 105: quorate.v1.Isolated.phase:type_name -> quorate.v1.Phase
-	27,  // 106: quorate.v1.RecoveryService.ApplyServices:input_type -> quorate.v1.ApplyServicesRequest
-	32,  // 107: quorate.v1.RecoveryService.ListServices:input_type -> quorate.v1.ListServicesRequest
-	35,  // 108: quorate.v1.RecoveryService.ControlService:input_type -> quorate.v1.ControlServiceRequest
-	53,  // 109: quorate.v1.RecoveryService.GetRecovery:input_type -> quorate.v1.GetRecoveryRequest
-	55,  // 110: quorate.v1.RecoveryService.WatchRecovery:input_type -> quorate.v1.WatchRecoveryRequest
-	58,  // 111: quorate.v1.RecoveryService.ExplainRecovery:input_type -> quorate.v1.ExplainRecoveryRequest
-	60,  // 112: quorate.v1.RecoveryService.ReadServiceOutput:input_type -> quorate.v1.ReadServiceOutputRequest
-	63,  // 113: quorate.v1.RecoveryService.ListServiceAgents:input_type -> quorate.v1.ListServiceAgentsRequest
-	68,  // 114: quorate.v1.RecoveryService.Participate:input_type -> quorate.v1.ParticipateRequest
-	28,  // 115: quorate.v1.RecoveryService.ApplyServices:output_type -> quorate.v1.ApplyServicesResponse
-	33,  // 116: quorate.v1.RecoveryService.ListServices:output_type -> quorate.v1.ListServicesResponse
-	43,  // 117: quorate.v1.RecoveryService.ControlService:output_type -> quorate.v1.ControlServiceResponse
-	54,  // 118: quorate.v1.RecoveryService.GetRecovery:output_type -> quorate.v1.GetRecoveryResponse
-	56,  // 119: quorate.v1.RecoveryService.WatchRecovery:output_type -> quorate.v1.WatchRecoveryResponse
-	59,  // 120: quorate.v1.RecoveryService.ExplainRecovery:output_type -> quorate.v1.ExplainRecoveryResponse
-	61,  // 121: quorate.v1.RecoveryService.ReadServiceOutput:output_type -> quorate.v1.ReadServiceOutputResponse
-	64,  // 122: quorate.v1.RecoveryService.ListServiceAgents:output_type -> quorate.v1.ListServiceAgentsResponse
-	71,  // 123: quorate.v1.RecoveryService.Participate:output_type -> quorate.v1.ParticipateResponse
-	115, // [115:124] is the sub-list for method output_type
-	106, // [106:115] is the sub-list for method input_type
-	106, // [106:106] is the sub-list for extension type_name
-	106, // [106:106] is the sub-list for extension extendee
-	0,   // [0:106] is the sub-list for field type_name
+	12,  // 21: quorate.v1.Service.promoted:type_name -> quorate.v1.Promotion
+	80,  // 22: quorate.v1.Promotion.promote_timeout:type_name -> google.protobuf.Duration
+	80,  // 23: quorate.v1.Promotion.demote_timeout:type_name -> google.protobuf.Duration
+	80,  // 24: quorate.v1.Promotion.interval:type_name -> google.protobuf.Duration
+	77,  // 25: quorate.v1.Program.environment:type_name -> quorate.v1.Program.EnvironmentEntry
+	78,  // 26: quorate.v1.OcfAgent.parameters:type_name -> quorate.v1.OcfAgent.ParametersEntry
+	18,  // 27: quorate.v1.Placement.every_member:type_name -> quorate.v1.EveryMember
+	79,  // 28: quorate.v1.Placement.selector:type_name -> quorate.v1.Placement.SelectorEntry
+	20,  // 29: quorate.v1.Readiness.notify:type_name -> quorate.v1.NotifyReadiness
+	21,  // 30: quorate.v1.Readiness.check:type_name -> quorate.v1.Check
+	80,  // 31: quorate.v1.Readiness.interval:type_name -> google.protobuf.Duration
+	22,  // 32: quorate.v1.Check.grpc:type_name -> quorate.v1.GrpcCheck
+	23,  // 33: quorate.v1.Check.command:type_name -> quorate.v1.CommandCheck
+	80,  // 34: quorate.v1.Check.timeout:type_name -> google.protobuf.Duration
+	21,  // 35: quorate.v1.HealthCheck.check:type_name -> quorate.v1.Check
+	80,  // 36: quorate.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	80,  // 37: quorate.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	80,  // 38: quorate.v1.RestartPolicy.pause:type_name -> google.protobuf.Duration
+	80,  // 39: quorate.v1.RestartPolicy.pause_max:type_name -> google.protobuf.Duration
+	11,  // 40: quorate.v1.DefinedService.service:type_name -> quorate.v1.Service
+	4,   // 41: quorate.v1.DefinedService.intent:type_name -> quorate.v1.ServiceIntent
+	11,  // 42: quorate.v1.ApplyServicesRequest.services:type_name -> quorate.v1.Service
+	81,  // 43: quorate.v1.ApplyServicesResponse.header:type_name -> quorate.v1.ResponseHeader
+	31,  // 44: quorate.v1.ApplyServicesResponse.changes:type_name -> quorate.v1.ServiceChange
+	32,  // 45: quorate.v1.ApplyServicesResponse.shifts:type_name -> quorate.v1.Shift
+	32,  // 46: quorate.v1.ApplyServicesResponse.restarts:type_name -> quorate.v1.Shift
+	30,  // 47: quorate.v1.ApplyServicesResponse.failover_times:type_name -> quorate.v1.FailoverTime
+	80,  // 48: quorate.v1.FailoverTime.time:type_name -> google.protobuf.Duration
+	5,   // 49: quorate.v1.ServiceChange.kind:type_name -> quorate.v1.ChangeKind
+	81,  // 50: quorate.v1.ListServicesResponse.header:type_name -> quorate.v1.ResponseHeader
+	27,  // 51: quorate.v1.ListServicesResponse.services:type_name -> quorate.v1.DefinedService
+	35,  // 52: quorate.v1.ListServicesResponse.drained:type_name -> quorate.v1.DrainedNode
+	37,  // 53: quorate.v1.ListServicesResponse.maintenance:type_name -> quorate.v1.Maintenance
+	38,  // 54: quorate.v1.ControlServiceRequest.move:type_name -> quorate.v1.MoveService
+	42,  // 55: quorate.v1.ControlServiceRequest.disable:type_name -> quorate.v1.DisableService
+	43,  // 56: quorate.v1.ControlServiceRequest.drain:type_name -> quorate.v1.DrainNode
+	37,  // 57: quorate.v1.ControlServiceRequest.maintain:type_name -> quorate.v1.Maintenance
+	37,  // 58: quorate.v1.ControlServiceRequest.end_maintenance:type_name -> quorate.v1.Maintenance
+	39,  // 59: quorate.v1.ControlServiceRequest.restart_instance:type_name -> quorate.v1.RestartInstance
+	40,  // 60: quorate.v1.ControlServiceRequest.roll_back:type_name -> quorate.v1.RollBackService
+	41,  // 61: quorate.v1.ControlServiceRequest.shut_down:type_name -> quorate.v1.ShutDownCluster
+	81,  // 62: quorate.v1.ControlServiceResponse.header:type_name -> quorate.v1.ResponseHeader
+	6,   // 63: quorate.v1.Recovery.stage:type_name -> quorate.v1.RecoveryStage
+	80,  // 64: quorate.v1.Recovery.since:type_name -> google.protobuf.Duration
+	80,  // 65: quorate.v1.Recovery.took:type_name -> google.protobuf.Duration
+	48,  // 66: quorate.v1.Recovery.nodes:type_name -> quorate.v1.RecoveryNode
+	50,  // 67: quorate.v1.Recovery.instances:type_name -> quorate.v1.ServiceInstance
+	51,  // 68: quorate.v1.Recovery.unplaced:type_name -> quorate.v1.UnplacedInstance
+	53,  // 69: quorate.v1.Recovery.blocked:type_name -> quorate.v1.BlockedService
+	54,  // 70: quorate.v1.Recovery.waits:type_name -> quorate.v1.RecoveryWait
+	82,  // 71: quorate.v1.Recovery.fencing:type_name -> quorate.v1.NodeFencing
+	47,  // 72: quorate.v1.Recovery.rollouts:type_name -> quorate.v1.Rollout
+	50,  // 73: quorate.v1.Recovery.failed_stops:type_name -> quorate.v1.ServiceInstance
+	46,  // 74: quorate.v1.Recovery.replicas:type_name -> quorate.v1.Replica
+	49,  // 75: quorate.v1.RecoveryNode.participants:type_name -> quorate.v1.ParticipantStatus
+	9,   // 76: quorate.v1.ParticipantStatus.phase:type_name -> quorate.v1.Phase
+	7,   // 77: quorate.v1.ServiceInstance.state:type_name -> quorate.v1.InstanceState
+	83,  // 78: quorate.v1.ServiceInstance.token:type_name -> quorate.v1.Token
+	52,  // 79: quorate.v1.UnplacedInstance.obstacles:type_name -> quorate.v1.PlacementObstacle
+	81,  // 80: quorate.v1.GetRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
+	45,  // 81: quorate.v1.GetRecoveryResponse.recovery:type_name -> quorate.v1.Recovery
+	81,  // 82: quorate.v1.WatchRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
+	45,  // 83: quorate.v1.WatchRecoveryResponse.recovery:type_name -> quorate.v1.Recovery
+	59,  // 84: quorate.v1.WatchRecoveryResponse.no_recovery:type_name -> quorate.v1.NoRecovery
+	84,  // 85: quorate.v1.WatchRecoveryResponse.bookmark:type_name -> quorate.v1.Bookmark
+	81,  // 86: quorate.v1.ExplainRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
+	32,  // 87: quorate.v1.ExplainRecoveryResponse.shifts:type_name -> quorate.v1.Shift
+	32,  // 88: quorate.v1.ExplainRecoveryResponse.restarts:type_name -> quorate.v1.Shift
+	80,  // 89: quorate.v1.ReadServiceOutputRequest.wait:type_name -> google.protobuf.Duration
+	81,  // 90: quorate.v1.ReadServiceOutputResponse.header:type_name -> quorate.v1.ResponseHeader
+	64,  // 91: quorate.v1.ReadServiceOutputResponse.lines:type_name -> quorate.v1.OutputLine
+	85,  // 92: quorate.v1.OutputLine.time:type_name -> google.protobuf.Timestamp
+	8,   // 93: quorate.v1.OutputLine.stream:type_name -> quorate.v1.OutputStream
+	81,  // 94: quorate.v1.ListServiceAgentsResponse.header:type_name -> quorate.v1.ResponseHeader
+	67,  // 95: quorate.v1.ListServiceAgentsResponse.agents:type_name -> quorate.v1.ServiceAgent
+	68,  // 96: quorate.v1.ServiceAgent.parameters:type_name -> quorate.v1.AgentParameter
+	69,  // 97: quorate.v1.ServiceAgent.actions:type_name -> quorate.v1.AgentAction
+	80,  // 98: quorate.v1.AgentAction.timeout:type_name -> google.protobuf.Duration
+	80,  // 99: quorate.v1.AgentAction.interval:type_name -> google.protobuf.Duration
+	71,  // 100: quorate.v1.ParticipateRequest.participant:type_name -> quorate.v1.Participant
+	72,  // 101: quorate.v1.ParticipateRequest.done:type_name -> quorate.v1.PhaseDone
+	80,  // 102: quorate.v1.Participant.deadline:type_name -> google.protobuf.Duration
+	10,  // 103: quorate.v1.Participant.late:type_name -> quorate.v1.LatePolicy
+	9,   // 104: quorate.v1.PhaseDone.phase:type_name -> quorate.v1.Phase
+	81,  // 105: quorate.v1.ParticipateResponse.header:type_name -> quorate.v1.ResponseHeader
+	74,  // 106: quorate.v1.ParticipateResponse.order:type_name -> quorate.v1.PhaseOrder
+	75,  // 107: quorate.v1.ParticipateResponse.isolated:type_name -> quorate.v1.Isolated
+	84,  // 108: quorate.v1.ParticipateResponse.bookmark:type_name -> quorate.v1.Bookmark
+	9,   // 109: quorate.v1.PhaseOrder.phase:type_name -> quorate.v1.Phase
+	9,   // 110: quorate.v1.Isolated.phase:type_name -> quorate.v1.Phase
+	28,  // 111: quorate.v1.RecoveryService.ApplyServices:input_type -> quorate.v1.ApplyServicesRequest
+	33,  // 112: quorate.v1.RecoveryService.ListServices:input_type -> quorate.v1.ListServicesRequest
+	36,  // 113: quorate.v1.RecoveryService.ControlService:input_type -> quorate.v1.ControlServiceRequest
+	55,  // 114: quorate.v1.RecoveryService.GetRecovery:input_type -> quorate.v1.GetRecoveryRequest
+	57,  // 115: quorate.v1.RecoveryService.WatchRecovery:input_type -> quorate.v1.WatchRecoveryRequest
+	60,  // 116: quorate.v1.RecoveryService.ExplainRecovery:input_type -> quorate.v1.ExplainRecoveryRequest
+	62,  // 117: quorate.v1.RecoveryService.ReadServiceOutput:input_type -> quorate.v1.ReadServiceOutputRequest
+	65,  // 118: quorate.v1.RecoveryService.ListServiceAgents:input_type -> quorate.v1.ListServiceAgentsRequest
+	70,  // 119: quorate.v1.RecoveryService.Participate:input_type -> quorate.v1.ParticipateRequest
+	29,  // 120: quorate.v1.RecoveryService.ApplyServices:output_type -> quorate.v1.ApplyServicesResponse
+	34,  // 121: quorate.v1.RecoveryService.ListServices:output_type -> quorate.v1.ListServicesResponse
+	44,  // 122: quorate.v1.RecoveryService.ControlService:output_type -> quorate.v1.ControlServiceResponse
+	56,  // 123: quorate.v1.RecoveryService.GetRecovery:output_type -> quorate.v1.GetRecoveryResponse
+	58,  // 124: quorate.v1.RecoveryService.WatchRecovery:output_type -> quorate.v1.WatchRecoveryResponse
+	61,  // 125: quorate.v1.RecoveryService.ExplainRecovery:output_type -> quorate.v1.ExplainRecoveryResponse
+	63,  // 126: quorate.v1.RecoveryService.ReadServiceOutput:output_type -> quorate.v1.ReadServiceOutputResponse
+	66,  // 127: quorate.v1.RecoveryService.ListServiceAgents:output_type -> quorate.v1.ListServiceAgentsResponse
+	73,  // 128: quorate.v1.RecoveryService.Participate:output_type -> quorate.v1.ParticipateResponse
+	120, // [120:129] is the sub-list for method output_type
+	111, // [111:120] is the sub-list for method input_type
+	111, // [111:111] is the sub-list for extension type_name
+	111, // [111:111] is the sub-list for extension extendee
+	0,   // [0:111] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_recovery_proto_init() }
@@ -6399,22 +6696,22 @@ func file_quorate_v1_recovery_proto_init() {
 		(*Service_Ocf)(nil),
 		(*Service_SiteGroup)(nil),
 	}
-	file_quorate_v1_recovery_proto_msgTypes[5].OneofWrappers = []any{
+	file_quorate_v1_recovery_proto_msgTypes[6].OneofWrappers = []any{
 		(*Placement_Instances)(nil),
 		(*Placement_EveryMember)(nil),
 	}
-	file_quorate_v1_recovery_proto_msgTypes[7].OneofWrappers = []any{
+	file_quorate_v1_recovery_proto_msgTypes[8].OneofWrappers = []any{
 		(*Readiness_Notify)(nil),
 		(*Readiness_Check)(nil),
 	}
-	file_quorate_v1_recovery_proto_msgTypes[9].OneofWrappers = []any{
+	file_quorate_v1_recovery_proto_msgTypes[10].OneofWrappers = []any{
 		(*Check_Tcp)(nil),
 		(*Check_Http)(nil),
 		(*Check_Grpc)(nil),
 		(*Check_Command)(nil),
 	}
-	file_quorate_v1_recovery_proto_msgTypes[13].OneofWrappers = []any{}
-	file_quorate_v1_recovery_proto_msgTypes[24].OneofWrappers = []any{
+	file_quorate_v1_recovery_proto_msgTypes[14].OneofWrappers = []any{}
+	file_quorate_v1_recovery_proto_msgTypes[25].OneofWrappers = []any{
 		(*ControlServiceRequest_Start)(nil),
 		(*ControlServiceRequest_Stop)(nil),
 		(*ControlServiceRequest_Restart)(nil),
@@ -6430,17 +6727,18 @@ func file_quorate_v1_recovery_proto_init() {
 		(*ControlServiceRequest_RollBack)(nil),
 		(*ControlServiceRequest_ShutDown)(nil),
 	}
-	file_quorate_v1_recovery_proto_msgTypes[45].OneofWrappers = []any{
+	file_quorate_v1_recovery_proto_msgTypes[35].OneofWrappers = []any{}
+	file_quorate_v1_recovery_proto_msgTypes[47].OneofWrappers = []any{
 		(*WatchRecoveryResponse_Recovery)(nil),
 		(*WatchRecoveryResponse_NoRecovery)(nil),
 		(*WatchRecoveryResponse_Bookmark)(nil),
 	}
-	file_quorate_v1_recovery_proto_msgTypes[49].OneofWrappers = []any{}
-	file_quorate_v1_recovery_proto_msgTypes[57].OneofWrappers = []any{
+	file_quorate_v1_recovery_proto_msgTypes[51].OneofWrappers = []any{}
+	file_quorate_v1_recovery_proto_msgTypes[59].OneofWrappers = []any{
 		(*ParticipateRequest_Participant)(nil),
 		(*ParticipateRequest_Done)(nil),
 	}
-	file_quorate_v1_recovery_proto_msgTypes[60].OneofWrappers = []any{
+	file_quorate_v1_recovery_proto_msgTypes[62].OneofWrappers = []any{
 		(*ParticipateResponse_Order)(nil),
 		(*ParticipateResponse_Isolated)(nil),
 		(*ParticipateResponse_Bookmark)(nil),
@@ -6451,7 +6749,7 @@ func file_quorate_v1_recovery_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_recovery_proto_rawDesc), len(file_quorate_v1_recovery_proto_rawDesc)),
 			NumEnums:      11,
-			NumMessages:   67,
+			NumMessages:   69,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

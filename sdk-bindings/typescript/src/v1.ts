@@ -19,5 +19,6 @@ export * from "./gen/quorate/v1/name_pb.js";
 export * from "./gen/quorate/v1/quorum_pb.js";
 export * from "./gen/quorate/v1/recovery_pb.js";
 export * from "./gen/quorate/v1/rights_pb.js";
+export * from "./gen/quorate/v1/role_pb.js";
 export * from "./gen/quorate/v1/session_pb.js";
 export * from "./gen/quorate/v1/value_pb.js";

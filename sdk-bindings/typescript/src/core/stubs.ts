@@ -45,6 +45,8 @@ export class Stubs {
   readonly quorum: Stub<typeof v1.QuorumService>;
   /** Recovery. */
   readonly recovery: Stub<typeof v1.RecoveryService>;
+  /** Switchovers of promoted roles, and attributes. */
+  readonly roles: Stub<typeof v1.RoleService>;
   /** Sessions. */
   readonly sessions: Stub<typeof v1.SessionService>;
   /** Durable values. */
@@ -65,6 +67,7 @@ export class Stubs {
     this.names = createClient(v1.NameService, transport);
     this.quorum = createClient(v1.QuorumService, transport);
     this.recovery = createClient(v1.RecoveryService, transport);
+    this.roles = createClient(v1.RoleService, transport);
     this.sessions = createClient(v1.SessionService, transport);
     this.values = createClient(v1.ValueService, valueTransport);
   }

@@ -38,6 +38,7 @@ from quorate.v1 import membership_pb2_grpc as membership
 from quorate.v1 import name_pb2_grpc as name
 from quorate.v1 import quorum_pb2_grpc as quorum
 from quorate.v1 import recovery_pb2_grpc as recovery
+from quorate.v1 import role_pb2_grpc as role
 from quorate.v1 import session_pb2_grpc as session
 from quorate.v1 import value_pb2_grpc as value
 
@@ -54,6 +55,7 @@ if TYPE_CHECKING:
     from quorate.v1.name_pb2_grpc import NameServiceAsyncStub
     from quorate.v1.quorum_pb2_grpc import QuorumServiceAsyncStub
     from quorate.v1.recovery_pb2_grpc import RecoveryServiceAsyncStub
+    from quorate.v1.role_pb2_grpc import RoleServiceAsyncStub
     from quorate.v1.session_pb2_grpc import SessionServiceAsyncStub
     from quorate.v1.value_pb2_grpc import ValueServiceAsyncStub
 
@@ -93,6 +95,7 @@ class Stubs:
         self.names: NameServiceAsyncStub = name.NameServiceStub(channel)
         self.quorum: QuorumServiceAsyncStub = quorum.QuorumServiceStub(channel)
         self.recovery: RecoveryServiceAsyncStub = recovery.RecoveryServiceStub(channel)
+        self.roles: RoleServiceAsyncStub = role.RoleServiceStub(channel)
         self.sessions: SessionServiceAsyncStub = session.SessionServiceStub(channel)
         self.values: ValueServiceAsyncStub = value.ValueServiceStub(channel)
 

@@ -15,5 +15,6 @@ from quorate.v1.name_pb2 import *
 from quorate.v1.quorum_pb2 import *
 from quorate.v1.recovery_pb2 import *
 from quorate.v1.rights_pb2 import *
+from quorate.v1.role_pb2 import *
 from quorate.v1.session_pb2 import *
 from quorate.v1.value_pb2 import *

@@ -421,6 +421,8 @@ class Service(_message.Message):
     FENCING_FIELD_NUMBER: _builtins.int
     FENCE_ON_STOP_FAILURE_FIELD_NUMBER: _builtins.int
     PROBE_FIELD_NUMBER: _builtins.int
+    PROMOTED_FIELD_NUMBER: _builtins.int
+    PACEMAKER_COMMANDS_FIELD_NUMBER: _builtins.int
     name: _builtins.str
     """Name of the service: 1 to 63 characters of a-z, 0-9, '-' and '.', beginning and ending with a letter or digit."""
     description: _builtins.str
@@ -457,6 +459,10 @@ class Service(_message.Message):
     probe: _builtins.bool
     """False to start a resource agent or a systemd unit without looking for it on all members first. Needs the feature
     `fencing`.
+    """
+    pacemaker_commands: _builtins.bool
+    """True to give a resource agent stand-ins for Pacemaker's commands, such as `crm_attribute`. An agent with `promoted`
+    always has them. Needs the feature `roles`.
     """
     @_builtins.property
     def program(self) -> Global___Program:
@@ -546,8 +552,14 @@ class Service(_message.Message):
 
     @_builtins.property
     def monitor_timeout(self) -> _duration_pb2.Duration:
-        """Maximum duration of the `monitor` action of a resource agent: 10 ms to 1 h; from its metadata if unset. Needs the feature
-        `daemon-options`.
+        """Maximum duration of the `monitor` action of a resource agent: 10 ms to 1 h; from its metadata if unset. Also limits
+        `promoted.score` and `promoted.is_promoted`. Needs the feature `daemon-options`.
+        """
+
+    @_builtins.property
+    def promoted(self) -> Global___Promotion:
+        """Promotes some of the instances, such as the primary of a replicated database; none if unset. Only for programs and
+        resource agents. Needs the feature `roles`.
         """
 
     def __init__(
@@ -585,10 +597,12 @@ class Service(_message.Message):
         fencing: Global___Fencing.ValueType = ...,
         fence_on_stop_failure: _builtins.bool = ...,
         probe: _builtins.bool | None = ...,
+        promoted: Global___Promotion | None = ...,
+        pacemaker_commands: _builtins.bool = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["_probe", b"_probe", "grace", b"grace", "health", b"health", "kind", b"kind", "log", b"log", "loss_timeout", b"loss_timeout", "monitor_timeout", b"monitor_timeout", "ocf", b"ocf", "outlive_agent", b"outlive_agent", "placement", b"placement", "probe", b"probe", "program", b"program", "readiness", b"readiness", "restart", b"restart", "site_group", b"site_group", "start_timeout", b"start_timeout", "stop_timeout", b"stop_timeout", "systemd", b"systemd", "task", b"task"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_probe", b"_probe", "grace", b"grace", "health", b"health", "kind", b"kind", "log", b"log", "loss_timeout", b"loss_timeout", "monitor_timeout", b"monitor_timeout", "ocf", b"ocf", "outlive_agent", b"outlive_agent", "placement", b"placement", "probe", b"probe", "program", b"program", "promoted", b"promoted", "readiness", b"readiness", "restart", b"restart", "site_group", b"site_group", "start_timeout", b"start_timeout", "stop_timeout", b"stop_timeout", "systemd", b"systemd", "task", b"task"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["_probe", b"_probe", "after", b"after", "description", b"description", "failover", b"failover", "fence_on_stop_failure", b"fence_on_stop_failure", "fencing", b"fencing", "grace", b"grace", "health", b"health", "in_transition", b"in_transition", "kind", b"kind", "level", b"level", "log", b"log", "loss_timeout", b"loss_timeout", "monitor_timeout", b"monitor_timeout", "name", b"name", "ocf", b"ocf", "outlive_agent", b"outlive_agent", "placement", b"placement", "probe", b"probe", "program", b"program", "readiness", b"readiness", "requires", b"requires", "restart", b"restart", "secrets", b"secrets", "site_group", b"site_group", "start_timeout", b"start_timeout", "stop_main_only", b"stop_main_only", "stop_signal", b"stop_signal", "stop_timeout", b"stop_timeout", "systemd", b"systemd", "task", b"task", "ticket", b"ticket", "transition_signal", b"transition_signal", "without_quorum", b"without_quorum"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_probe", b"_probe", "after", b"after", "description", b"description", "failover", b"failover", "fence_on_stop_failure", b"fence_on_stop_failure", "fencing", b"fencing", "grace", b"grace", "health", b"health", "in_transition", b"in_transition", "kind", b"kind", "level", b"level", "log", b"log", "loss_timeout", b"loss_timeout", "monitor_timeout", b"monitor_timeout", "name", b"name", "ocf", b"ocf", "outlive_agent", b"outlive_agent", "pacemaker_commands", b"pacemaker_commands", "placement", b"placement", "probe", b"probe", "program", b"program", "promoted", b"promoted", "readiness", b"readiness", "requires", b"requires", "restart", b"restart", "secrets", b"secrets", "site_group", b"site_group", "start_timeout", b"start_timeout", "stop_main_only", b"stop_main_only", "stop_signal", b"stop_signal", "stop_timeout", b"stop_timeout", "systemd", b"systemd", "task", b"task", "ticket", b"ticket", "transition_signal", b"transition_signal", "without_quorum", b"without_quorum"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType__probe: _TypeAlias = _typing.Literal["probe"]  # noqa: Y015
     _WhichOneofArgType__probe: _TypeAlias = _typing.Literal["_probe", b"_probe"]  # noqa: Y015
@@ -600,6 +614,120 @@ class Service(_message.Message):
     def WhichOneof(self, oneof_group: _WhichOneofArgType_kind) -> _WhichOneofReturnType_kind | None: ...
 
 Global___Service: _TypeAlias = Service  # noqa: Y015
+
+@_typing.final
+class Promotion(_message.Message):
+    """The promoted role of a service. Each instance starts unpromoted, and the ready instance with the highest score is
+    promoted. It keeps the role until it fails, its score turns negative, or an operator switches over.
+
+    The role is named "SERVICE:promoted". It has an exclusive name and a fencing token of its own. Other services use its
+    name in `requires`, `after`, `with` and `apart`, and Recovery lists it among the instances.
+
+    A resource agent has actions for the role, and sets its score with `crm_master`. A program needs the commands below.
+    They run as its user, in its environment.
+    """
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    COUNT_FIELD_NUMBER: _builtins.int
+    PREFERRED_FIELD_NUMBER: _builtins.int
+    MIN_READY_FIELD_NUMBER: _builtins.int
+    PROMOTE_TIMEOUT_FIELD_NUMBER: _builtins.int
+    DEMOTE_TIMEOUT_FIELD_NUMBER: _builtins.int
+    PROMOTE_FIELD_NUMBER: _builtins.int
+    DEMOTE_FIELD_NUMBER: _builtins.int
+    SCORE_FIELD_NUMBER: _builtins.int
+    FOLLOW_FIELD_NUMBER: _builtins.int
+    IS_PROMOTED_FIELD_NUMBER: _builtins.int
+    INTERVAL_FIELD_NUMBER: _builtins.int
+    PRE_START_FIELD_NUMBER: _builtins.int
+    count: _builtins.int
+    """Number of promoted instances: at most the number of instances. 0 means 1."""
+    min_ready: _builtins.int
+    """Number of instances that must be ready for a promotion: at most the number of instances. 0 means 1. With
+    synchronous replication, choose it so that one of them has every confirmed write.
+    """
+    @_builtins.property
+    def preferred(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """Names of the nodes that win among equal scores, the best one first: at most 64."""
+
+    @_builtins.property
+    def promote_timeout(self) -> _duration_pb2.Duration:
+        """Maximum duration of a promotion, and of `follow`: 100 ms to 1 h. If unset, 30 s, or from the metadata of a resource
+        agent.
+        """
+
+    @_builtins.property
+    def demote_timeout(self) -> _duration_pb2.Duration:
+        """Maximum duration of a demotion: 100 ms to 1 h. If unset, 30 s, or from the metadata of a resource agent. After
+        that, or after `loss_timeout` without quorum, the processes of the instance are killed.
+        """
+
+    @_builtins.property
+    def promote(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """Command that promotes the instance; required for a program. QUORATE_TOKEN is the token of the role. An exit code
+        other than 0 leads to `demote`, and to a new choice.
+        """
+
+    @_builtins.property
+    def demote(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """Command that makes the instance refuse writes; required for a program. It must also succeed if the instance is not
+        promoted.
+        """
+
+    @_builtins.property
+    def score(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """Command that prints how much data the instance has, as a whole number below 2^63; required for a program. An
+        instance is not promoted if the number is negative, or if the command fails. It runs on all instances before each
+        promotion, after the former promoted instance has ended. `monitor_timeout` limits it; 10 s if unset.
+        """
+
+    @_builtins.property
+    def follow(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """Command that makes an unpromoted instance of a program replicate from QUORATE_PROMOTED_NODES; optional. It runs
+        after each promotion, and after a start beside a promoted instance.
+        """
+
+    @_builtins.property
+    def is_promoted(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """Command that exits with 0 if the instance of a program is promoted, and with 1 if it is not; optional. With it, a
+        wrong role is noticed and corrected.
+        """
+
+    @_builtins.property
+    def interval(self) -> _duration_pb2.Duration:
+        """Time between two runs of `score` and `is_promoted`: 100 ms to 1 h; 2 s if unset."""
+
+    @_builtins.property
+    def pre_start(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """Command that runs as root before each `start` of a resource agent, such as one that rewinds a former primary;
+        optional. It gets the agent's environment and QUORATE_PROMOTED_NODES. It counts towards `start_timeout`, and its
+        failure fails the start.
+        """
+
+    def __init__(
+        self,
+        *,
+        count: _builtins.int = ...,
+        preferred: _abc.Iterable[_builtins.str] | None = ...,
+        min_ready: _builtins.int = ...,
+        promote_timeout: _duration_pb2.Duration | None = ...,
+        demote_timeout: _duration_pb2.Duration | None = ...,
+        promote: _abc.Iterable[_builtins.str] | None = ...,
+        demote: _abc.Iterable[_builtins.str] | None = ...,
+        score: _abc.Iterable[_builtins.str] | None = ...,
+        follow: _abc.Iterable[_builtins.str] | None = ...,
+        is_promoted: _abc.Iterable[_builtins.str] | None = ...,
+        interval: _duration_pb2.Duration | None = ...,
+        pre_start: _abc.Iterable[_builtins.str] | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["demote_timeout", b"demote_timeout", "interval", b"interval", "promote_timeout", b"promote_timeout"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["count", b"count", "demote", b"demote", "demote_timeout", b"demote_timeout", "follow", b"follow", "interval", b"interval", "is_promoted", b"is_promoted", "min_ready", b"min_ready", "pre_start", b"pre_start", "preferred", b"preferred", "promote", b"promote", "promote_timeout", b"promote_timeout", "score", b"score"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___Promotion: _TypeAlias = Promotion  # noqa: Y015
 
 @_typing.final
 class Program(_message.Message):
@@ -1829,6 +1957,7 @@ class Recovery(_message.Message):
     ROLLOUTS_FIELD_NUMBER: _builtins.int
     SHUTTING_DOWN_FIELD_NUMBER: _builtins.int
     FAILED_STOPS_FIELD_NUMBER: _builtins.int
+    REPLICAS_FIELD_NUMBER: _builtins.int
     epoch: _builtins.int
     """Epoch in which the recovery runs."""
     stage: Global___RecoveryStage.ValueType
@@ -1889,6 +2018,10 @@ class Recovery(_message.Message):
     def failed_stops(self) -> _containers.RepeatedCompositeFieldContainer[Global___ServiceInstance]:
         """Instances that have failed to stop. They start nowhere else."""
 
+    @_builtins.property
+    def replicas(self) -> _containers.RepeatedCompositeFieldContainer[Global___Replica]:
+        """Instances of the services with a promoted role, sorted by service and node."""
+
     def __init__(
         self,
         *,
@@ -1910,14 +2043,51 @@ class Recovery(_message.Message):
         rollouts: _abc.Iterable[Global___Rollout] | None = ...,
         shutting_down: _builtins.bool = ...,
         failed_stops: _abc.Iterable[Global___ServiceInstance] | None = ...,
+        replicas: _abc.Iterable[Global___Replica] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["since", b"since", "took", b"took"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["blocked", b"blocked", "epoch", b"epoch", "failed_stops", b"failed_stops", "fencing", b"fencing", "instances", b"instances", "leader", b"leader", "level", b"level", "nodes", b"nodes", "revision", b"revision", "rollouts", b"rollouts", "shutting_down", b"shutting_down", "since", b"since", "stage", b"stage", "standby", b"standby", "took", b"took", "unplaced", b"unplaced", "waits", b"waits", "warnings", b"warnings"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["blocked", b"blocked", "epoch", b"epoch", "failed_stops", b"failed_stops", "fencing", b"fencing", "instances", b"instances", "leader", b"leader", "level", b"level", "nodes", b"nodes", "replicas", b"replicas", "revision", b"revision", "rollouts", b"rollouts", "shutting_down", b"shutting_down", "since", b"since", "stage", b"stage", "standby", b"standby", "took", b"took", "unplaced", b"unplaced", "waits", b"waits", "warnings", b"warnings"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___Recovery: _TypeAlias = Recovery  # noqa: Y015
+
+@_typing.final
+class Replica(_message.Message):
+    """A running instance of a service with a promoted role."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    SERVICE_FIELD_NUMBER: _builtins.int
+    NODE_NAME_FIELD_NUMBER: _builtins.int
+    PROMOTED_FIELD_NUMBER: _builtins.int
+    SCORE_FIELD_NUMBER: _builtins.int
+    service: _builtins.str
+    """Name of the service."""
+    node_name: _builtins.str
+    """Name of the node."""
+    promoted: _builtins.bool
+    """True if the instance is promoted."""
+    score: _builtins.int
+    """Score of the instance; unset if it has none."""
+    def __init__(
+        self,
+        *,
+        service: _builtins.str = ...,
+        node_name: _builtins.str = ...,
+        promoted: _builtins.bool = ...,
+        score: _builtins.int | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_score", b"_score", "score", b"score"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_score", b"_score", "node_name", b"node_name", "promoted", b"promoted", "score", b"score", "service", b"service"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    _WhichOneofReturnType__score: _TypeAlias = _typing.Literal["score"]  # noqa: Y015
+    _WhichOneofArgType__score: _TypeAlias = _typing.Literal["_score", b"_score"]  # noqa: Y015
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__score) -> _WhichOneofReturnType__score | None: ...
+
+Global___Replica: _TypeAlias = Replica  # noqa: Y015
 
 @_typing.final
 class Rollout(_message.Message):
@@ -2043,7 +2213,9 @@ class ServiceInstance(_message.Message):
     REASON_FIELD_NUMBER: _builtins.int
     UNATTENDED_FIELD_NUMBER: _builtins.int
     service: _builtins.str
-    """Name of the service."""
+    """Name of the service, or of its role, as in "db:promoted". A role starts with its promotion, and stops with its
+    demotion.
+    """
     instance: _builtins.int
     """Number of the instance, from 0."""
     node_name: _builtins.str

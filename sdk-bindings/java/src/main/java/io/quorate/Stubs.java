@@ -32,6 +32,8 @@ import io.quorate.v1.QuorumServiceGrpc;
 import io.quorate.v1.QuorumServiceGrpc.QuorumServiceFutureStub;
 import io.quorate.v1.RecoveryServiceGrpc;
 import io.quorate.v1.RecoveryServiceGrpc.RecoveryServiceFutureStub;
+import io.quorate.v1.RoleServiceGrpc;
+import io.quorate.v1.RoleServiceGrpc.RoleServiceFutureStub;
 import io.quorate.v1.SessionServiceGrpc;
 import io.quorate.v1.SessionServiceGrpc.SessionServiceFutureStub;
 import io.quorate.v1.ValueServiceGrpc;
@@ -133,6 +135,11 @@ public final class Stubs {
     /** {@return services and their recovery} */
     public RecoveryServiceFutureStub recovery() {
         return RecoveryServiceGrpc.newFutureStub(channel);
+    }
+
+    /** {@return switchovers of promoted roles, and attributes} */
+    public RoleServiceFutureStub roles() {
+        return RoleServiceGrpc.newFutureStub(channel);
     }
 
     /** {@return sessions} */
