@@ -28,6 +28,7 @@ const FILES: &[&str] = &[
     "quorate/v1/call.proto",
     "quorate/v1/fencing.proto",
     "quorate/v1/recovery.proto",
+    "quorate/v1/role.proto",
     "quorate/v1/admission.proto",
     "quorate/v1/hierarchy.proto",
     "quorate/v1/admin.proto",

@@ -2547,6 +2547,9 @@ pub struct NodeSafety {
     /// State of its site, if it is a seat.
     #[prost(message, optional, tag = "15")]
     pub site: ::core::option::Option<SiteState>,
+    /// Its instances of services with a promoted role.
+    #[prost(message, repeated, tag = "16")]
+    pub replicas: ::prost::alloc::vec::Vec<ReplicaReport>,
 }
 impl ::prost::Name for NodeSafety {
     const NAME: &'static str = "NodeSafety";
@@ -2556,6 +2559,99 @@ impl ::prost::Name for NodeSafety {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.peer.v1.NodeSafety".into()
+    }
+}
+/// State of an instance of a service with a promoted role.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReplicaReport {
+    /// Name of the service.
+    #[prost(string, tag = "1")]
+    pub service: ::prost::alloc::string::String,
+    /// Last result of its score command.
+    #[prost(sint64, optional, tag = "2")]
+    pub score: ::core::option::Option<i64>,
+    /// Names of the promoted nodes that it was told of.
+    #[prost(string, repeated, tag = "3")]
+    pub follows: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// True if `follows` is known.
+    #[prost(bool, tag = "4")]
+    pub knows_follows: bool,
+    /// True if it was the last to be promoted.
+    #[prost(bool, tag = "5")]
+    pub was_promoted: bool,
+    /// True if its node holds the name of the role, and waits only for an election.
+    #[prost(bool, tag = "6")]
+    pub is_candidate: bool,
+    /// True while it handles a notification.
+    #[prost(bool, tag = "7")]
+    pub is_notifying: bool,
+    /// Last election that it was notified of.
+    #[prost(uint64, tag = "8")]
+    pub election: u64,
+    /// Last election after which its promotion began.
+    #[prost(uint64, tag = "9")]
+    pub used_election: u64,
+}
+impl ::prost::Name for ReplicaReport {
+    const NAME: &'static str = "ReplicaReport";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.ReplicaReport".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.ReplicaReport".into()
+    }
+}
+/// Orders for an instance of a service with a promoted role.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RoleOrders {
+    /// Name of the service.
+    #[prost(string, tag = "1")]
+    pub service: ::prost::alloc::string::String,
+    /// Names of the nodes whose instances take part in elections.
+    #[prost(string, repeated, tag = "2")]
+    pub active: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Names of the nodes whose instances are promoted.
+    #[prost(string, repeated, tag = "3")]
+    pub promoted: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Election that is under way.
+    #[prost(message, optional, tag = "4")]
+    pub election: ::core::option::Option<RoleElection>,
+}
+impl ::prost::Name for RoleOrders {
+    const NAME: &'static str = "RoleOrders";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.RoleOrders".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.RoleOrders".into()
+    }
+}
+/// One attempt to choose the promoted instance.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RoleElection {
+    /// Number that no other election has.
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+    /// Name of the node that holds the name of the role.
+    #[prost(string, tag = "2")]
+    pub candidate: ::prost::alloc::string::String,
+    /// Names of the nodes whose instances were just demoted.
+    #[prost(string, repeated, tag = "3")]
+    pub former: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// True if the candidate may be promoted.
+    #[prost(bool, tag = "4")]
+    pub is_won: bool,
+}
+impl ::prost::Name for RoleElection {
+    const NAME: &'static str = "RoleElection";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.RoleElection".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.RoleElection".into()
     }
 }
 /// The services of a site.
@@ -2704,6 +2800,9 @@ pub struct NodeOrders {
     /// True if the member is in maintenance. It then repeats its probes of storage.
     #[prost(bool, tag = "10")]
     pub in_maintenance: bool,
+    /// Orders for its instances of services with a promoted role.
+    #[prost(message, repeated, tag = "11")]
+    pub roles: ::prost::alloc::vec::Vec<RoleOrders>,
 }
 impl ::prost::Name for NodeOrders {
     const NAME: &'static str = "NodeOrders";

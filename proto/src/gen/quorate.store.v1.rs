@@ -1263,7 +1263,7 @@ pub struct Change {
     /// The change.
     #[prost(
         oneof = "change::Kind",
-        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 20, 21, 22, 23"
+        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 20, 21, 22, 23, 24"
     )]
     pub kind: ::core::option::Option<change::Kind>,
 }
@@ -1323,6 +1323,9 @@ pub mod change {
         /// Changes duties and proofs.
         #[prost(message, tag = "23")]
         Fencing(super::FenceChanges),
+        /// Sets or deletes an attribute. Needs the feature `roles`.
+        #[prost(message, tag = "24")]
+        Attribute(super::StoredAttribute),
     }
 }
 impl ::prost::Name for Change {
@@ -1549,7 +1552,7 @@ pub struct RecoveryRequest {
     /// The request.
     #[prost(
         oneof = "recovery_request::Kind",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 14, 13"
     )]
     pub kind: ::core::option::Option<recovery_request::Kind>,
 }
@@ -1593,6 +1596,15 @@ pub mod recovery_request {
         /// Returns whether a member, which need not be the primary, is connected to a node.
         #[prost(message, tag = "11")]
         Connection(super::ConnectionRequest),
+        /// Begins a switchover: a quorate.v1.SwitchOverRequest.
+        #[prost(bytes, tag = "12")]
+        SwitchOver(::prost::alloc::vec::Vec<u8>),
+        /// Returns the plan of a switchover: a quorate.v1.SwitchOverRequest.
+        #[prost(bytes, tag = "14")]
+        PlanSwitchover(::prost::alloc::vec::Vec<u8>),
+        /// Returns attributes.
+        #[prost(message, tag = "13")]
+        Attributes(super::AttributeQuery),
     }
 }
 impl ::prost::Name for RecoveryRequest {
@@ -1758,7 +1770,7 @@ impl ::prost::Name for MoveUnit {
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RecoveryAnswer {
     /// The response.
-    #[prost(oneof = "recovery_answer::Kind", tags = "1, 2, 3, 4, 5, 6, 7")]
+    #[prost(oneof = "recovery_answer::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
     pub kind: ::core::option::Option<recovery_answer::Kind>,
 }
 /// Nested message and enum types in `RecoveryAnswer`.
@@ -1787,6 +1799,12 @@ pub mod recovery_answer {
         /// True if the other node answers the heartbeats of that node.
         #[prost(bool, tag = "7")]
         IsConnected(bool),
+        /// Plan of a switchover: a quorate.v1.SwitchOverResponse.
+        #[prost(bytes, tag = "8")]
+        Switchover(::prost::alloc::vec::Vec<u8>),
+        /// Attributes.
+        #[prost(message, tag = "9")]
+        Attributes(super::AttributeList),
     }
 }
 impl ::prost::Name for RecoveryAnswer {
@@ -2149,6 +2167,9 @@ pub struct Catalog {
     /// Fence devices, duties and proofs.
     #[prost(message, optional, tag = "9")]
     pub fencing: ::core::option::Option<FenceState>,
+    /// Attributes of resource agents.
+    #[prost(message, repeated, tag = "10")]
+    pub attributes: ::prost::alloc::vec::Vec<StoredAttribute>,
 }
 impl ::prost::Name for Catalog {
     const NAME: &'static str = "Catalog";
@@ -2158,6 +2179,75 @@ impl ::prost::Name for Catalog {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.store.v1.Catalog".into()
+    }
+}
+/// An attribute of a node, or of the cluster.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StoredAttribute {
+    /// Name of the attribute.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// Name of the node; empty for the cluster.
+    #[prost(string, tag = "2")]
+    pub node: ::prost::alloc::string::String,
+    /// True if it ends with the next boot of the machine.
+    #[prost(bool, tag = "3")]
+    pub until_reboot: bool,
+    /// Value; unset in a change that deletes the attribute.
+    #[prost(string, optional, tag = "4")]
+    pub value: ::core::option::Option<::prost::alloc::string::String>,
+    /// With `until_reboot`: the number of the machine's boot in which it was set.
+    #[prost(fixed64, tag = "5")]
+    pub machine: u64,
+}
+impl ::prost::Name for StoredAttribute {
+    const NAME: &'static str = "StoredAttribute";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.StoredAttribute".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.StoredAttribute".into()
+    }
+}
+/// Request for attributes.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AttributeQuery {
+    /// Name of the attributes; empty for all.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// Name of a member whose machine number is wanted; may be empty.
+    #[prost(string, tag = "2")]
+    pub node: ::prost::alloc::string::String,
+}
+impl ::prost::Name for AttributeQuery {
+    const NAME: &'static str = "AttributeQuery";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.AttributeQuery".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.AttributeQuery".into()
+    }
+}
+/// Attributes that are valid now.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AttributeList {
+    /// The attributes.
+    #[prost(message, repeated, tag = "1")]
+    pub attributes: ::prost::alloc::vec::Vec<StoredAttribute>,
+    /// Machine number of the member in the request; unset if it has not reported.
+    #[prost(fixed64, optional, tag = "2")]
+    pub machine: ::core::option::Option<u64>,
+}
+impl ::prost::Name for AttributeList {
+    const NAME: &'static str = "AttributeList";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.AttributeList".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.AttributeList".into()
     }
 }
 /// Scope of maintenance: a node, a service or, if neither is set, the whole cluster.

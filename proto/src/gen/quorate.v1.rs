@@ -8003,8 +8003,8 @@ pub struct Service {
     /// process has ended. Needs the feature `daemon-options`.
     #[prost(bool, tag = "28")]
     pub stop_main_only: bool,
-    /// Maximum duration of the `monitor` action of a resource agent: 10 ms to 1 h; from its metadata if unset. Needs the feature
-    /// `daemon-options`.
+    /// Maximum duration of the `monitor` action of a resource agent: 10 ms to 1 h; from its metadata if unset. Also limits
+    /// `promoted.score` and `promoted.is_promoted`. Needs the feature `daemon-options`.
     #[prost(message, optional, tag = "29")]
     pub monitor_timeout: ::core::option::Option<::prost_types::Duration>,
     /// Whether a failover needs proof that the instance has ended. Needs the feature `fencing`.
@@ -8018,6 +8018,14 @@ pub struct Service {
     /// `fencing`.
     #[prost(bool, optional, tag = "32")]
     pub probe: ::core::option::Option<bool>,
+    /// Promotes some of the instances, such as the primary of a replicated database; none if unset. Only for programs and
+    /// resource agents. Needs the feature `roles`.
+    #[prost(message, optional, tag = "33")]
+    pub promoted: ::core::option::Option<Promotion>,
+    /// True to give a resource agent stand-ins for Pacemaker's commands, such as `crm_attribute`. An agent with `promoted`
+    /// always has them. Needs the feature `roles`.
+    #[prost(bool, tag = "34")]
+    pub pacemaker_commands: bool,
     /// Kind of service, which determines how it is run; required.
     #[prost(oneof = "service::Kind", tags = "3, 4, 5, 6, 25")]
     pub kind: ::core::option::Option<service::Kind>,
@@ -8044,6 +8052,64 @@ pub mod service {
         #[prost(message, tag = "25")]
         SiteGroup(super::ServiceGroup),
     }
+}
+/// The promoted role of a service. Each instance starts unpromoted, and the ready instance with the highest score is
+/// promoted. It keeps the role until it fails, its score turns negative, or an operator switches over.
+///
+/// The role is named "SERVICE:promoted". It has an exclusive name and a fencing token of its own. Other services use its
+/// name in `requires`, `after`, `with` and `apart`, and Recovery lists it among the instances.
+///
+/// A resource agent has actions for the role, and sets its score with `crm_master`. A program needs the commands below.
+/// They run as its user, in its environment.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Promotion {
+    /// Number of promoted instances: at most the number of instances. 0 means 1.
+    #[prost(uint32, tag = "1")]
+    pub count: u32,
+    /// Names of the nodes that win among equal scores, the best one first: at most 64.
+    #[prost(string, repeated, tag = "2")]
+    pub preferred: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Number of instances that must be ready for a promotion: at most the number of instances. 0 means 1. With
+    /// synchronous replication, choose it so that one of them has every confirmed write.
+    #[prost(uint32, tag = "3")]
+    pub min_ready: u32,
+    /// Maximum duration of a promotion, and of `follow`: 100 ms to 1 h. If unset, 30 s, or from the metadata of a resource
+    /// agent.
+    #[prost(message, optional, tag = "4")]
+    pub promote_timeout: ::core::option::Option<::prost_types::Duration>,
+    /// Maximum duration of a demotion: 100 ms to 1 h. If unset, 30 s, or from the metadata of a resource agent. After
+    /// that, or after `loss_timeout` without quorum, the processes of the instance are killed.
+    #[prost(message, optional, tag = "5")]
+    pub demote_timeout: ::core::option::Option<::prost_types::Duration>,
+    /// Command that promotes the instance; required for a program. QUORATE_TOKEN is the token of the role. An exit code
+    /// other than 0 leads to `demote`, and to a new choice.
+    #[prost(string, repeated, tag = "6")]
+    pub promote: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Command that makes the instance refuse writes; required for a program. It must also succeed if the instance is not
+    /// promoted.
+    #[prost(string, repeated, tag = "7")]
+    pub demote: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Command that prints how much data the instance has, as a whole number below 2^63; required for a program. An
+    /// instance is not promoted if the number is negative, or if the command fails. It runs on all instances before each
+    /// promotion, after the former promoted instance has ended. `monitor_timeout` limits it; 10 s if unset.
+    #[prost(string, repeated, tag = "8")]
+    pub score: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Command that makes an unpromoted instance of a program replicate from QUORATE_PROMOTED_NODES; optional. It runs
+    /// after each promotion, and after a start beside a promoted instance.
+    #[prost(string, repeated, tag = "9")]
+    pub follow: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Command that exits with 0 if the instance of a program is promoted, and with 1 if it is not; optional. With it, a
+    /// wrong role is noticed and corrected.
+    #[prost(string, repeated, tag = "10")]
+    pub is_promoted: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Time between two runs of `score` and `is_promoted`: 100 ms to 1 h; 2 s if unset.
+    #[prost(message, optional, tag = "11")]
+    pub interval: ::core::option::Option<::prost_types::Duration>,
+    /// Command that runs as root before each `start` of a resource agent, such as one that rewinds a former primary;
+    /// optional. It gets the agent's environment and QUORATE_PROMOTED_NODES. It counts towards `start_timeout`, and its
+    /// failure fails the start.
+    #[prost(string, repeated, tag = "12")]
+    pub pre_start: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// A program to run.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -8629,6 +8695,25 @@ pub struct Recovery {
     /// Instances that have failed to stop. They start nowhere else.
     #[prost(message, repeated, tag = "18")]
     pub failed_stops: ::prost::alloc::vec::Vec<ServiceInstance>,
+    /// Instances of the services with a promoted role, sorted by service and node.
+    #[prost(message, repeated, tag = "19")]
+    pub replicas: ::prost::alloc::vec::Vec<Replica>,
+}
+/// A running instance of a service with a promoted role.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Replica {
+    /// Name of the service.
+    #[prost(string, tag = "1")]
+    pub service: ::prost::alloc::string::String,
+    /// Name of the node.
+    #[prost(string, tag = "2")]
+    pub node_name: ::prost::alloc::string::String,
+    /// True if the instance is promoted.
+    #[prost(bool, tag = "3")]
+    pub promoted: bool,
+    /// Score of the instance; unset if it has none.
+    #[prost(sint64, optional, tag = "4")]
+    pub score: ::core::option::Option<i64>,
 }
 /// A rolling change.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -8681,7 +8766,8 @@ pub struct ParticipantStatus {
 /// An instance of a service.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ServiceInstance {
-    /// Name of the service.
+    /// Name of the service, or of its role, as in "db:promoted". A role starts with its promotion, and stops with its
+    /// demotion.
     #[prost(string, tag = "1")]
     pub service: ::prost::alloc::string::String,
     /// Number of the instance, from 0.
@@ -16517,6 +16603,584 @@ pub mod call_service_server {
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "quorate.v1.CallService";
     impl<T> tonic::server::NamedService for CallServiceServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
+/// Request message for SwitchOver.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SwitchOverRequest {
+    /// Name of a service with a promoted role; required.
+    #[prost(string, tag = "1")]
+    pub service: ::prost::alloc::string::String,
+    /// Name of the node to promote; empty for the unpromoted instance with the highest score.
+    #[prost(string, tag = "2")]
+    pub to_node: ::prost::alloc::string::String,
+    /// Name of the node to demote; required only if several instances are promoted.
+    #[prost(string, tag = "3")]
+    pub from_node: ::prost::alloc::string::String,
+    /// True to change nothing, and only return the plan.
+    #[prost(bool, tag = "4")]
+    pub dry_run: bool,
+    /// True to promote the target although writes may be lost: without `min_ready` instances, or with a lower result of the
+    /// `score` command than another instance has. Otherwise the target has 5 s to catch up after the demotion.
+    #[prost(bool, tag = "5")]
+    pub force: bool,
+}
+/// Response message for SwitchOver.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SwitchOverResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// Name of the node that is demoted; empty if none is. Equals `to_node` if that is promoted already.
+    #[prost(string, tag = "2")]
+    pub from_node: ::prost::alloc::string::String,
+    /// Name of the node that is promoted.
+    #[prost(string, tag = "3")]
+    pub to_node: ::prost::alloc::string::String,
+    /// The role, and the instances that move with it.
+    #[prost(message, repeated, tag = "4")]
+    pub shifts: ::prost::alloc::vec::Vec<Shift>,
+    /// Instances that restart on their nodes, because they require the role.
+    #[prost(message, repeated, tag = "5")]
+    pub restarts: ::prost::alloc::vec::Vec<Shift>,
+    /// Human-readable warnings, such as that the target lags.
+    #[prost(string, repeated, tag = "6")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// A value that resource agents share, as they do with Pacemaker's `crm_attribute`. The score of a resource agent is its
+/// node's attribute "master-SERVICE". `name`, `node_name` and `until_reboot` together identify an attribute.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Attribute {
+    /// Name: 1 to 256 bytes, without control characters.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// Name of the node that the attribute belongs to; empty for the cluster as a whole.
+    #[prost(string, tag = "2")]
+    pub node_name: ::prost::alloc::string::String,
+    /// True if the attribute ends when the machine of its node has booted again. Needs `node_name`.
+    #[prost(bool, tag = "3")]
+    pub until_reboot: bool,
+    /// Value: at most 4,096 bytes.
+    #[prost(string, tag = "4")]
+    pub value: ::prost::alloc::string::String,
+}
+/// Request message for ListAttributes.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListAttributesRequest {
+    /// Returns only the attributes with this name; empty means all.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+}
+/// Response message for ListAttributes.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ListAttributesResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// Attributes, sorted by name and node.
+    #[prost(message, repeated, tag = "2")]
+    pub attributes: ::prost::alloc::vec::Vec<Attribute>,
+}
+/// Request message for SetAttribute.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetAttributeRequest {
+    /// The attribute; required.
+    #[prost(message, optional, tag = "1")]
+    pub attribute: ::core::option::Option<Attribute>,
+    /// True to delete the attribute. Deleting one that does not exist succeeds.
+    #[prost(bool, tag = "2")]
+    pub delete: bool,
+}
+/// Response message for SetAttribute.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetAttributeResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+}
+/// Generated client implementations.
+pub mod role_service_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// Moves promoted roles, and keeps the attributes of resource agents. `Service.promoted` defines a role, and GetRecovery
+    /// shows it. Any agent accepts these calls, and forwards them to the primary.
+    #[derive(Debug, Clone)]
+    pub struct RoleServiceClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl RoleServiceClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+    impl<T> RoleServiceClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> RoleServiceClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            RoleServiceClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Demotes an instance and promotes another one. With `dry_run`, changes nothing, and returns the plan.
+        ///
+        /// Returns when the primary has accepted the request: use WatchRecovery to follow it. The target gets one attempt. If
+        /// that fails, or the members change meanwhile, the highest score wins. Safe to retry with `to_node`.
+        ///
+        /// Errors: BAD_REQUEST, SERVICE_NOT_FOUND (also if the service has no role), NODE_NOT_FOUND, CANNOT_MOVE, QUORUM_LOST,
+        /// OUTCOME_UNKNOWN, STOPPING.
+        pub async fn switch_over(
+            &mut self,
+            request: impl tonic::IntoRequest<super::SwitchOverRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SwitchOverResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.RoleService/SwitchOver",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.RoleService", "SwitchOver"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Lists attributes, including all whose SetAttribute has returned. May wait up to 3 s for a primary. Safe to retry.
+        ///
+        /// Errors: QUORUM_LOST, STOPPING.
+        pub async fn list_attributes(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListAttributesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListAttributesResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.RoleService/ListAttributes",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.RoleService", "ListAttributes"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry. Needs the
+        /// feature `roles`.
+        ///
+        /// Errors: BAD_REQUEST, NODE_NOT_FOUND (with `until_reboot`, the node must be a member), LIMIT_REACHED (all attributes
+        /// together have at most 1 MiB), QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
+        pub async fn set_attribute(
+            &mut self,
+            request: impl tonic::IntoRequest<super::SetAttributeRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SetAttributeResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.RoleService/SetAttribute",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.RoleService", "SetAttribute"));
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod role_service_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with RoleServiceServer.
+    #[async_trait]
+    pub trait RoleService: std::marker::Send + std::marker::Sync + 'static {
+        /// Demotes an instance and promotes another one. With `dry_run`, changes nothing, and returns the plan.
+        ///
+        /// Returns when the primary has accepted the request: use WatchRecovery to follow it. The target gets one attempt. If
+        /// that fails, or the members change meanwhile, the highest score wins. Safe to retry with `to_node`.
+        ///
+        /// Errors: BAD_REQUEST, SERVICE_NOT_FOUND (also if the service has no role), NODE_NOT_FOUND, CANNOT_MOVE, QUORUM_LOST,
+        /// OUTCOME_UNKNOWN, STOPPING.
+        async fn switch_over(
+            &self,
+            request: tonic::Request<super::SwitchOverRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SwitchOverResponse>,
+            tonic::Status,
+        >;
+        /// Lists attributes, including all whose SetAttribute has returned. May wait up to 3 s for a primary. Safe to retry.
+        ///
+        /// Errors: QUORUM_LOST, STOPPING.
+        async fn list_attributes(
+            &self,
+            request: tonic::Request<super::ListAttributesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListAttributesResponse>,
+            tonic::Status,
+        >;
+        /// Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry. Needs the
+        /// feature `roles`.
+        ///
+        /// Errors: BAD_REQUEST, NODE_NOT_FOUND (with `until_reboot`, the node must be a member), LIMIT_REACHED (all attributes
+        /// together have at most 1 MiB), QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
+        async fn set_attribute(
+            &self,
+            request: tonic::Request<super::SetAttributeRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SetAttributeResponse>,
+            tonic::Status,
+        >;
+    }
+    /// Moves promoted roles, and keeps the attributes of resource agents. `Service.promoted` defines a role, and GetRecovery
+    /// shows it. Any agent accepts these calls, and forwards them to the primary.
+    #[derive(Debug)]
+    pub struct RoleServiceServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> RoleServiceServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for RoleServiceServer<T>
+    where
+        T: RoleService,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/quorate.v1.RoleService/SwitchOver" => {
+                    #[allow(non_camel_case_types)]
+                    struct SwitchOverSvc<T: RoleService>(pub Arc<T>);
+                    impl<
+                        T: RoleService,
+                    > tonic::server::UnaryService<super::SwitchOverRequest>
+                    for SwitchOverSvc<T> {
+                        type Response = super::SwitchOverResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SwitchOverRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as RoleService>::switch_over(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SwitchOverSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.RoleService/ListAttributes" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListAttributesSvc<T: RoleService>(pub Arc<T>);
+                    impl<
+                        T: RoleService,
+                    > tonic::server::UnaryService<super::ListAttributesRequest>
+                    for ListAttributesSvc<T> {
+                        type Response = super::ListAttributesResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListAttributesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as RoleService>::list_attributes(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListAttributesSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.RoleService/SetAttribute" => {
+                    #[allow(non_camel_case_types)]
+                    struct SetAttributeSvc<T: RoleService>(pub Arc<T>);
+                    impl<
+                        T: RoleService,
+                    > tonic::server::UnaryService<super::SetAttributeRequest>
+                    for SetAttributeSvc<T> {
+                        type Response = super::SetAttributeResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SetAttributeRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as RoleService>::set_attribute(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SetAttributeSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for RoleServiceServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "quorate.v1.RoleService";
+    impl<T> tonic::server::NamedService for RoleServiceServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
 }

@@ -415,8 +415,14 @@ async fn new_supervisor(
         reporter,
         keys,
         users: config.access.service_users.as_deref().map(Into::into),
+        stand_ins: services::StandIns {
+            folder: config.data_dir.join("pacemaker"),
+            commands: &quorate_agent_pacemaker::COMMANDS,
+            program: upgrade::installed::path().to_owned(),
+            sockets: config.api_socket.iter().cloned().chain([config.data_dir.join(socket::FILE)]).collect(),
+        },
     };
-    let scanned = environment.clone();
+    let scanned = environment.root.clone();
     let instances = runtimes.services.spawn(async move { services::find_inherited(&scanned).await });
     let instances = instances.await.map_err(AgentError::runtime)?.map_err(AgentError::runtime)?;
     let _runtime_guard = runtimes.services.enter();

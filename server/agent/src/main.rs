@@ -11,13 +11,13 @@ use quorate_agent::{
     init, join, parent,
 };
 use quorate_agent_config::{Config, memory::memory_limit};
-use quorate_agent_definition::{UNIT_COMMAND, UNMOUNT};
+use quorate_agent_definition::{UNIT_COMMAND, UNMOUNT, ocf_roles::SEQUENCE_COMMAND, roles::ROLE_COMMAND};
 use quorate_agent_host::{logging, own_program::OWN_PROGRAM, scheduling};
 use quorate_agent_level::upgrade::installed::{self, Description};
 use quorate_agent_services::{
     CALL_GUARD_COMMAND, FEEDER_COMMAND,
     end_report::{self, ENDED_COMMAND},
-    unmount,
+    roles, unmount,
 };
 use quorate_processes::UNAVAILABLE;
 use quorate_tls::FileError;
@@ -38,12 +38,17 @@ const PURGE_DELAY: &str = "MIMALLOC_PURGE_DELAY";
 fn main() -> ExitCode {
     // A process that was started by OWN_PROGRAM has the name "exe" until here.
     let _ = std::fs::write("/proc/self/comm", env!("CARGO_BIN_NAME"));
+    if let Some(code) = quorate_agent_pacemaker::run_if_named() {
+        return code;
+    }
     // A runner gets its instructions over standard input: it needs no command line, and little memory. The helper
     // commands that a runner executes have few arguments.
     match std::env::args_os().nth(1) {
         Some(subcommand) if subcommand == RUNNER_COMMAND => return quorate_processes::runner::main(),
         Some(subcommand) if subcommand == UNIT_COMMAND => return run_unit_command(),
         Some(subcommand) if subcommand == UNMOUNT => return unmount::main(),
+        Some(subcommand) if subcommand == ROLE_COMMAND => return roles::role::main(),
+        Some(subcommand) if subcommand == SEQUENCE_COMMAND => return roles::sequence::main(),
         Some(subcommand) if subcommand == FEEDER_COMMAND => return quorate_processes::watchdog::main(),
         Some(subcommand) if subcommand == CALL_GUARD_COMMAND => return quorate_processes::call_guard::main(),
         Some(subcommand) if subcommand == ENDED_COMMAND => return end_report::main(),

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    action::FoundRole,
     end::{EndRecord, StopReason},
     exit::Exit,
 };
@@ -48,6 +49,10 @@ pub enum Event {
         /// The watchdog interval that was missed.
         silent: Duration,
     },
+    /// A check has found another role than the last promotion or demotion has left. The next check repeats the event.
+    WrongRole(FoundRole),
+    /// The processes were killed, because the promoted role did not end otherwise.
+    RoleKilled,
     /// Nothing of the instance is left.
     Gone(EndRecord),
     /// The connection to the runner broke. [`crate::adopt`] finds the current state. A runner never sends this event
@@ -58,7 +63,7 @@ pub enum Event {
 impl Event {
     /// Whether the event may be dropped when the agent falls behind, because the next event of its kind replaces it.
     pub(crate) fn is_lossy(&self) -> bool {
-        matches!(self, Self::Notify(_) | Self::Monitor(_) | Self::Unhealthy { .. })
+        matches!(self, Self::Notify(_) | Self::Monitor(_) | Self::Unhealthy { .. } | Self::WrongRole(_))
     }
 }
 

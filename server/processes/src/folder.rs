@@ -82,6 +82,10 @@ impl Folder {
         self.0.join("notify.sock")
     }
 
+    pub(crate) fn action_socket(&self) -> PathBuf {
+        self.0.join("action.sock")
+    }
+
     pub(crate) fn log(&self) -> PathBuf {
         self.0.join("log")
     }
@@ -195,7 +199,7 @@ impl Folder {
 
     /// Removes the files of an earlier start, except its log.
     pub(crate) fn clear(&self) -> io::Result<()> {
-        ["facts.json", "end.json", "runner.sock", "notify.sock", DAEMONS_FILE, CONFIRMATION_FILE]
+        ["facts.json", "end.json", "runner.sock", "notify.sock", "action.sock", DAEMONS_FILE, CONFIRMATION_FILE]
             .iter()
             .try_for_each(|name| remove(&self.0.join(name)))
     }
@@ -204,6 +208,7 @@ impl Folder {
     pub(crate) fn remove_sockets(&self) {
         let _ = remove(&self.socket());
         let _ = remove(&self.notify_socket());
+        let _ = remove(&self.action_socket());
     }
 
     /// Reads a JSON file. Invalid content is [`io::ErrorKind::InvalidData`].

@@ -20,6 +20,7 @@
 //! limits.
 
 mod account;
+mod action;
 mod atomic_file;
 mod call;
 pub mod call_guard;
@@ -51,6 +52,7 @@ pub mod watchdog;
 mod wire;
 
 pub use account::{traversal_error, user_id};
+pub use action::{Action, ActionCommand, FoundRole, kill_processes, kill_tree, run_action};
 pub use atomic_file::write_atomically;
 pub use call::{CallOutput, call};
 pub use end::{EndRecord, StopOutcome, StopReason};
@@ -62,7 +64,7 @@ pub use launch::{Hook, Launch, RUN_VARIABLE, RunId};
 pub use moment::{Moment, RightToRun};
 pub use notify::notify;
 pub use process::{ProcessId, become_subreaper};
-pub use program::{Environment, Kind, LapsePolicy, LogLimits, OrphanPolicy, Program};
+pub use program::{Environment, Kind, LapsePolicy, LogLimits, OrphanPolicy, PATH, Program};
 pub use refusal::Refusal;
 pub use remains::{Remains, RemainsError};
 pub use signal::{SignalName, UnknownSignal};

@@ -4,10 +4,14 @@ use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{refusal::Refusal, signal::SignalName};
+use crate::{
+    action::{Action, ActionCommand},
+    refusal::Refusal,
+    signal::SignalName,
+};
 
 /// The search path of a clean environment.
-pub(crate) const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+pub const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 /// The locale of a clean environment.
 pub(crate) const LANG: &str = "C.UTF-8";
 /// Minimum size of a log file, so that it holds a few lines.
@@ -66,6 +70,9 @@ pub struct Program {
     /// Size limits of its log.
     #[serde(default)]
     pub log: LogLimits,
+    /// The commands of its promoted role.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub actions: BTreeMap<Action, ActionCommand>,
 }
 
 /// The kind of a program. In each list, the first item is the executable and the rest are its arguments.
@@ -182,6 +189,7 @@ impl Program {
             orphan_timeout: seconds::<300>(),
             watchdog: None,
             log: LogLimits::default(),
+            actions: BTreeMap::new(),
         }
     }
 
@@ -197,7 +205,7 @@ impl Program {
                 [start, monitor, stop].into_iter().chain(kill).collect()
             }
         };
-        for argv in lists {
+        for argv in lists.into_iter().chain(self.actions.values().map(|command| &command.argv)) {
             if argv.first().is_none_or(String::is_empty) {
                 return invalid("a program has no name");
             }

@@ -12,6 +12,7 @@ mod order;
 mod participants;
 mod readiness;
 mod right_to_act;
+mod roles;
 mod scale;
 mod units;
 

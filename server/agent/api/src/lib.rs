@@ -25,6 +25,7 @@ mod name;
 mod permits;
 mod quorum;
 mod recovery;
+mod role;
 mod services;
 mod session;
 mod shared;

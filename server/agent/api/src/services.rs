@@ -18,6 +18,7 @@ use quorate_proto::v1::{
     name_service_server::{NameServiceServer, SERVICE_NAME as NAMES},
     quorum_service_server::{QuorumServiceServer, SERVICE_NAME as QUORUM},
     recovery_service_server::{RecoveryServiceServer, SERVICE_NAME as RECOVERY},
+    role_service_server::{RoleServiceServer, SERVICE_NAME as ROLES},
     session_service_server::{SERVICE_NAME as SESSIONS, SessionServiceServer},
     value_service_server::{SERVICE_NAME as VALUES, ValueServiceServer},
 };
@@ -31,9 +32,9 @@ use super::{
 /// Maximum bytes of a request. This exceeds any cursor, which is the longest thing that a client sends.
 pub const MAX_REQUEST_BYTES: usize = 1024 * 1024;
 /// The names of the services.
-pub const SERVICES: [&str; 16] = [
-    MEMBERSHIP, QUORUM, SESSIONS, NAMES, VALUES, LOCKS, ELECTIONS, BARRIERS, EVENTS, RECOVERY, FENCING, HIERARCHY,
-    ACCESS, ADMIN, ADMISSION, CALLS,
+pub const SERVICES: [&str; 17] = [
+    MEMBERSHIP, QUORUM, SESSIONS, NAMES, VALUES, LOCKS, ELECTIONS, BARRIERS, EVENTS, RECOVERY, ROLES, FENCING,
+    HIERARCHY, ACCESS, ADMIN, ADMISSION, CALLS,
 ];
 
 /// Builds the routes of all services.
@@ -51,6 +52,7 @@ pub fn services(context: &Arc<Context>) -> Routes {
         )
         .add_service(EventServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
         .add_service(RecoveryServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
+        .add_service(RoleServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
         .add_service(AdmissionServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
         .add_service(FencingServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
         .add_service(HierarchyServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))

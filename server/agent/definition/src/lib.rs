@@ -6,7 +6,9 @@ mod diff;
 mod encoding;
 mod field_error;
 pub mod ocf;
+pub mod ocf_roles;
 pub mod program;
+pub mod roles;
 pub mod secrets;
 mod storage;
 mod warnings;
@@ -147,6 +149,7 @@ pub fn features(from: &v1::Service) -> Features {
             from.monitor_timeout.is_some() || from.stop_main_only || !from.secrets.is_empty(),
             Features::DAEMON_OPTIONS,
         )
+        | when(from.promoted.is_some() || from.pacemaker_commands, Features::ROLES | Features::FENCING)
 }
 
 /// Returns errors for checks that can never succeed. Only new definitions are refused for this, since stored
@@ -179,7 +182,7 @@ fn convert(version: u64, from: &v1::Service) -> Result<Service, FieldError> {
     }
     program::check(from)?;
     secrets::check(from)?;
-    Ok(Service {
+    let mut service = Service {
         name: name("name", &from.name)?,
         version,
         revision: version,
@@ -200,12 +203,16 @@ fn convert(version: u64, from: &v1::Service) -> Result<Service, FieldError> {
         start_timeout: duration_or("start_timeout", from.start_timeout.as_ref(), program::default_start_timeout(from))?,
         stop_timeout: duration_or("stop_timeout", from.stop_timeout.as_ref(), program::default_stop_timeout(from))?,
         restart: restart(from.restart.as_ref())?,
+        promotion: roles::promotion(from, |role| convert(0, role))?,
         body: Arc::from(encoding::encode(from)),
-    })
+    };
+    roles::add_implied_dependencies(&mut service);
+    Ok(service)
 }
 
 fn name(field: &'static str, text: &str) -> Result<ServiceName, FieldError> {
-    ServiceName::new(text).map_err(|error| (field, error.to_string()))
+    let parse = if field == "ticket" { ServiceName::new } else { ServiceName::or_role };
+    parse(text).map_err(|error| (field, error.to_string()))
 }
 
 fn names(field: &'static str, texts: &[String]) -> Result<Vec<ServiceName>, FieldError> {

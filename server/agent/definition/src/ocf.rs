@@ -35,10 +35,16 @@ pub struct ActionTimes {
     pub monitor: Option<Duration>,
     /// Interval of `monitor`.
     pub interval: Option<Duration>,
+    /// Timeout of `promote`.
+    pub promote: Option<Duration>,
+    /// Timeout of `demote`.
+    pub demote: Option<Duration>,
+    /// Timeout of `notify`.
+    pub notify: Option<Duration>,
 }
 
 impl ActionTimes {
-    /// Fills the unset times from `other`.
+    /// Fills the unset times from `other`, and takes its times for the actions of a role.
     #[must_use]
     pub fn or(self, other: Self) -> Self {
         Self {
@@ -46,6 +52,7 @@ impl ActionTimes {
             stop: self.stop.or(other.stop),
             monitor: self.monitor.or(other.monitor),
             interval: self.interval.or(other.interval),
+            ..other
         }
     }
 }
@@ -117,7 +124,7 @@ pub fn commands(agent: &v1::OcfAgent, times: ActionTimes) -> Result<RunKind, Fie
 /// Returns the environment of all actions.
 pub fn environment(
     agent: &v1::OcfAgent,
-    placement: Option<&v1::Placement>,
+    from: &v1::Service,
     context: &InstanceContext,
 ) -> Result<BTreeMap<String, String>, FieldError> {
     let ((provider, kind), root) = (name(&agent.agent)?, root());
@@ -135,8 +142,8 @@ pub fn environment(
     // Resource agents build file names from the instance name.
     let instance = context.slot.to_string().replace('/', ":");
     variables.insert("OCF_RESOURCE_INSTANCE".to_owned(), instance);
-    let clone_max = match placement.and_then(|placement| placement.count.as_ref()) {
-        None | Some(Count::Instances(0 | 1)) => None,
+    let clone_max = match from.placement.as_ref().and_then(|placement| placement.count.as_ref()) {
+        None | Some(Count::Instances(0 | 1)) => from.promoted.as_ref().map(|_| "1".to_owned()),
         Some(Count::Instances(count)) => Some(count.to_string()),
         Some(Count::EveryMember(_)) => Some(quorate_core::types::service::MAX_INSTANCES.to_string()),
     };
@@ -167,17 +174,9 @@ mod tests {
     #[test]
     fn environment_matches_that_of_pacemaker() {
         let agent = v1::OcfAgent { agent: "heartbeat:Dummy".to_owned(), parameters: [("a".into(), "1".into())].into() };
-        let context = InstanceContext {
-            slot: Slot { service: ServiceName::new("x").unwrap(), index: 1 },
-            node: "n1".to_owned(),
-            epoch: 1,
-            token: None,
-            endpoint: String::new(),
-            bus: None,
-            requires_fencing: false,
-        };
-        let placement = v1::Placement { count: Some(Count::Instances(2)), ..<_>::default() };
-        let variables = environment(&agent, Some(&placement), &context).unwrap();
+        let context = InstanceContext::of(Slot { service: ServiceName::new("x").unwrap(), index: 1 });
+        let placement = Some(v1::Placement { count: Some(Count::Instances(2)), ..<_>::default() });
+        let variables = environment(&agent, &v1::Service { placement, ..<_>::default() }, &context).unwrap();
         let value = |name: &str| variables.get(name).map(String::as_str);
         assert_eq!(value("OCF_RESOURCE_INSTANCE"), Some("x:1"), "a slash would be part of a path");
         assert_eq!((value("OCF_RESKEY_a"), value("OCF_RESKEY_CRM_meta_clone_max")), (Some("1"), Some("2")));

@@ -13,8 +13,8 @@ use quorate_systemd::Verb;
 
 use super::{
     context::InstanceContext,
-    field_error::{FieldError, duration_or},
-    ocf,
+    field_error::{FieldError, duration_or, refuse_first},
+    ocf, ocf_roles, roles,
 };
 
 /// Subcommand by which this program operates a systemd unit.
@@ -100,16 +100,8 @@ pub fn check(from: &v1::Service) -> Result<(), FieldError> {
 /// # Errors
 /// The field at fault, and what is wrong.
 pub fn template(from: &v1::Service, advice: ocf::ActionTimes) -> Result<Program, FieldError> {
-    let placeholder = InstanceContext {
-        slot: Slot { service: ServiceName::new("x").map_err(|error| ("name", error.to_string()))?, index: 0 },
-        node: String::new(),
-        epoch: 0,
-        token: None,
-        endpoint: String::new(),
-        bus: None,
-        requires_fencing: false,
-    };
-    program(from, &placeholder, advice)
+    let slot = Slot { service: ServiceName::new("x").map_err(|error| ("name", error.to_string()))?, index: 0 };
+    program(from, &InstanceContext::of(slot), advice)
 }
 
 /// Builds the program for a service's runner. `advice` has the times that a resource agent advises, used where the
@@ -125,11 +117,20 @@ pub fn program(from: &v1::Service, context: &InstanceContext, advice: ocf::Actio
     let stop_timeout = duration_or("stop_timeout", from.stop_timeout.as_ref(), default_stop_timeout(from))?;
     let monitor = monitor_timeout(from)?;
     let mut variables = environment(context);
-    let (kind, run_as) = match from.kind.as_ref().ok_or(("kind", "is missing".to_owned()))? {
-        Kind::Program(program) => (RunKind::Daemon { argv: argv("program.command", &program.command)? }, Some(program)),
-        Kind::Task(program) => (RunKind::Task { argv: argv("task.command", &program.command)? }, Some(program)),
-        Kind::Ocf(agent) => {
-            variables.extend(ocf::environment(agent, from.placement.as_ref(), context)?);
+    let mut actions = BTreeMap::new();
+    let (kind, run_as) = match &from.kind {
+        None if roles::is_role(from) => (roles::role_commands(context, start_timeout, stop_timeout), None),
+        None => return Err(("kind", "is missing".to_owned())),
+        Some(Kind::Program(program)) => {
+            if let Some(promoted) = &from.promoted {
+                actions = roles::program_actions(promoted, monitor)?;
+            }
+            (RunKind::Daemon { argv: argv("program.command", &program.command)? }, Some(program))
+        }
+        Some(Kind::Task(program)) => (RunKind::Task { argv: argv("task.command", &program.command)? }, Some(program)),
+        Some(Kind::Ocf(agent)) => {
+            variables.extend(ocf::environment(agent, from, context)?);
+            variables.extend(ocf_roles::environment(from, context));
             refuse_freeze(from)?;
             let given = |given: Option<&prost_types::Duration>, time: Duration| given.is_some().then_some(time);
             let configured = ocf::ActionTimes {
@@ -137,11 +138,17 @@ pub fn program(from: &v1::Service, context: &InstanceContext, advice: ocf::Actio
                 stop: given(from.stop_timeout.as_ref(), stop_timeout),
                 monitor,
                 interval: given(health.and_then(|health| health.interval.as_ref()), interval),
+                ..ocf::ActionTimes::default()
             };
-            (ocf::commands(agent, configured.or(advice))?, None)
+            let kind;
+            (kind, actions) = match &from.promoted {
+                Some(promoted) => ocf_roles::commands(agent, promoted, configured.or(advice))?,
+                None => (ocf::commands(agent, configured.or(advice))?, actions),
+            };
+            (kind, None)
         }
-        Kind::SiteGroup(_) => return Err(("site_group", "only sites run groups".to_owned())),
-        Kind::Systemd(unit) => {
+        Some(Kind::SiteGroup(_)) => return Err(("site_group", "only sites run groups".to_owned())),
+        Some(Kind::Systemd(unit)) => {
             refuse_freeze(from)?;
             check_systemd_unit(from)?;
             variables.extend(context.bus.clone().map(|address| (BUS_VARIABLE.to_owned(), address)));
@@ -149,7 +156,10 @@ pub fn program(from: &v1::Service, context: &InstanceContext, advice: ocf::Actio
             (unit_commands(unit, interval, start_timeout.max(stop_timeout), needs_proof)?, None)
         }
     };
-    let mut program = Program::new(kind);
+    if !actions.is_empty() {
+        variables.insert(roles::PROMOTED_VARIABLE.to_owned(), context.promoted_nodes.clone());
+    }
+    let mut program = Program { actions, ..Program::new(kind) };
     if let Some(run_as) = run_as {
         variables.extend(run_as.environment.clone());
         program.user = non_empty(&run_as.user);
@@ -190,7 +200,7 @@ pub fn program(from: &v1::Service, context: &InstanceContext, advice: ocf::Actio
 /// # Errors
 /// The field at fault, and what is wrong.
 pub fn checks(from: &v1::Service) -> Result<ServiceChecks, FieldError> {
-    let is_reported = matches!(from.kind, Some(Kind::Task(_) | Kind::Ocf(_) | Kind::Systemd(_)));
+    let is_reported = matches!(from.kind, None | Some(Kind::Task(_) | Kind::Ocf(_) | Kind::Systemd(_)));
     let readiness = match from.readiness.as_ref() {
         _ if is_reported => ReadyCondition::Reported,
         None => ReadyCondition::Started,
@@ -259,7 +269,8 @@ fn check_range(field: &'static str, time: Duration, max: Duration) -> Result<(),
 pub fn check_user(from: &v1::Service, allowed: Option<&[String]>) -> Result<(), String> {
     let user = unprivileged_user(from).unwrap_or("root");
     match allowed {
-        Some(allowed) if !allowed.iter().any(|name| name == user) => {
+        // A role runs nothing of its own: its commands run in its replica.
+        Some(allowed) if !roles::is_role(from) && !allowed.iter().any(|name| name == user) => {
             Err(format!("this node runs no services as {user} (access.service_users)"))
         }
         _ => Ok(()),
@@ -358,12 +369,6 @@ fn check_site_group(from: &v1::Service) -> Result<(), FieldError> {
 fn refuse_freeze(from: &v1::Service) -> Result<(), FieldError> {
     let reason = "only commands and tasks can be frozen: use stop or carry-on";
     refuse_first(&[("without_quorum", from.without_quorum() == v1::WithoutQuorum::Freeze, reason)])
-}
-
-/// Returns the error of the first broken rule. A rule is a field, whether it breaks the rule, and the reason.
-fn refuse_first(rules: &[(&'static str, bool, &str)]) -> Result<(), FieldError> {
-    let broken = rules.iter().find(|(_, is_broken, _)| *is_broken);
-    broken.map_or(Ok(()), |&(field, _, reason)| Err((field, reason.to_owned())))
 }
 
 /// Refuses fields that systemd handles itself, or cannot support.

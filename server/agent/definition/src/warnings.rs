@@ -25,7 +25,12 @@ pub fn warnings(from: &v1::Service) -> Vec<String> {
             "without in_transition = \"signal\"",
         ),
         (from.grace.is_some() && from.without_quorum() == v1::WithoutQuorum::CarryOn, "grace", "with carry-on"),
-        (from.monitor_timeout.is_some() && !is_ocf, "monitor_timeout", "without a resource agent"),
+        (
+            from.monitor_timeout.is_some() && !is_ocf && from.promoted.is_none(),
+            "monitor_timeout",
+            "without a resource agent",
+        ),
+        (from.pacemaker_commands && !is_ocf, "pacemaker_commands", "without a resource agent"),
         (from.probe.is_some() && (is_command || is_everywhere), "probe", "on a command or with every_member"),
         (from.stop_main_only && !is_command, "stop_main_only", "without a command"),
         (placement.failback && !has_preference, "placement.failback", "without a choice by preferred or spread"),

@@ -1,6 +1,7 @@
 //! Converts the status of recovery to messages of the public API.
 
 mod fencing;
+mod roles;
 
 use std::collections::BTreeMap;
 
@@ -13,6 +14,7 @@ use quorate_core::{
 };
 use quorate_proto::{store::v1 as pb, v1};
 
+pub use self::roles::{attributes_to_pb, decode_switchover, switchover_to_pb};
 use crate::consensus;
 
 /// Combines an epoch and a revision into one number, which rises with the grant and within it.
@@ -95,6 +97,7 @@ pub fn recovery_to_pb(status: &RecoveryStatus, leader: String) -> v1::Recovery {
         warnings: status.warnings.clone(),
         rollouts: rollouts_to_pb(status),
         shutting_down: status.shuts_down,
+        replicas: status.replicas.iter().map(roles::replica_to_pb).collect(),
         failed_stops: status.units.iter().filter(is_stuck).map(|unit| unit_to_pb(unit, status)).collect(),
     }
 }

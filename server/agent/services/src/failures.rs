@@ -38,6 +38,9 @@ pub async fn record_failures(
                 FailureKind::Stray => {
                     format!("a probe found service {slot:?} on {node}, where it must not run, so it is stopped there")
                 }
+                FailureKind::WrongRole => {
+                    format!("service {slot:?} was promoted on {node} without the role, and is demoted")
+                }
                 FailureKind::Kill => format!("service {slot:?} did not stop in time on {node}, and was killed"),
                 FailureKind::Run if state == UnitState::Failed => {
                     format!("service {slot:?} failed on {node}, and moves if it can (failure {tries}): {reason}")

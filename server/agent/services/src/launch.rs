@@ -77,6 +77,9 @@ impl Unit {
             let launch = Launch { run: RunId::new(), program: program.clone(), right, hook: hook.clone() };
             match Instance::launch(&self.folder, &runner, launch).await {
                 Ok(launched) => return Ok(launched),
+                // The lease was renewed while the runner started. A role that gives up would need another election.
+                Err(LaunchError::Refused(Refusal::RightOver))
+                    if self.slot.service.is_role() && inputs.right.has_changed().unwrap_or(false) => {}
                 Err(LaunchError::Refused(Refusal::RightOver)) => return Err(ProcessEventKind::RightExpired),
                 Err(error @ LaunchError::Unresponsive(_)) => {
                     // Any process that the runner has started either runs, or is killed now.
@@ -118,7 +121,7 @@ impl UnitInputs {
 /// Returns the times that the resource agent of a service advises.
 pub(super) async fn advised_times(service: &v1::Service) -> Result<ocf::ActionTimes, String> {
     match &service.kind {
-        Some(Kind::Ocf(agent)) => metadata::advised_times(&agent.agent).await,
+        Some(Kind::Ocf(agent)) => metadata::advised_times(&agent.agent, service.promoted.is_some()).await,
         _ => Ok(ocf::ActionTimes::default()),
     }
 }

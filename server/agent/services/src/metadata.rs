@@ -14,9 +14,9 @@ const METADATA_TIMEOUT: Duration = Duration::from_secs(10);
 ///
 /// # Errors
 /// There is no such agent here.
-pub(super) async fn advised_times(name: &str) -> Result<ActionTimes, String> {
+pub(super) async fn advised_times(name: &str, has_role: bool) -> Result<ActionTimes, String> {
     let metadata = describe(name).await?;
-    Ok(metadata.map(|metadata| times(&metadata)).unwrap_or_default())
+    Ok(metadata.map(|metadata| times(&metadata, has_role)).unwrap_or_default())
 }
 
 /// Returns the metadata of a resource agent on this node, or `None` if they are invalid.
@@ -80,18 +80,37 @@ pub fn parameter_errors(agent: &OcfAgent, metadata: &ServiceAgent) -> Vec<String
     unknown.chain(missing).collect()
 }
 
-/// Returns the advised times. Only the first monitor action counts: the others are for promoted roles.
-fn times(agent: &ServiceAgent) -> ActionTimes {
+/// Returns a warning if a definition and the actions of its resource agent disagree about a promoted role.
+#[must_use]
+pub fn role_warning(metadata: &ServiceAgent, has_role: bool, is_single: bool) -> Option<String> {
+    let (name, can_promote) = (&metadata.name, metadata.actions.iter().any(|action| action.name == "promote"));
+    match (can_promote, has_role) {
+        (true, false) if !is_single => Some(format!(
+            "{name} has a promoted role, but nothing promotes an instance, and each one may accept writes: add `promoted = {{}}`"
+        )),
+        (false, true) => Some(format!("{name} has no action `promote`, so its promotion will fail")),
+        _ => None,
+    }
+}
+
+/// Returns the advised times. Monitor actions after the first are for roles, which all get the shortest interval.
+fn times(agent: &ServiceAgent, has_role: bool) -> ActionTimes {
     let action_time = |name: &str, time: fn(&AgentAction) -> Option<prost_types::Duration>| {
         let action = agent.actions.iter().find(|action| action.name == name)?;
         let time = Duration::try_from(time(action)?).ok()?;
         Some(time.min(MAX_ADVISED_TIME)).filter(|time| !time.is_zero())
     };
+    let monitors = agent.actions.iter().filter(|action| has_role && action.name == "monitor");
+    let intervals =
+        monitors.filter_map(|action| Duration::try_from(action.interval?).ok()).filter(|time| !time.is_zero());
     ActionTimes {
         start: action_time("start", |action| action.timeout),
         stop: action_time("stop", |action| action.timeout),
         monitor: action_time("monitor", |action| action.timeout),
-        interval: action_time("monitor", |action| action.interval),
+        interval: intervals.chain(action_time("monitor", |action| action.interval)).min(),
+        promote: action_time("promote", |action| action.timeout),
+        demote: action_time("demote", |action| action.timeout),
+        notify: action_time("notify", |action| action.timeout),
     }
 }
 
@@ -166,9 +185,14 @@ mod tests {
     #[test]
     fn advised_times_are_read_from_metadata() {
         let seconds = |seconds| Some(Duration::from_secs(seconds));
-        let expected =
-            ActionTimes { start: seconds(120), stop: seconds(120), monitor: seconds(30), interval: seconds(10) };
-        assert_eq!(times(&read("test:db", DB).unwrap()), expected);
+        let expected = ActionTimes {
+            start: seconds(120),
+            stop: seconds(120),
+            monitor: seconds(30),
+            interval: seconds(10),
+            ..<_>::default()
+        };
+        assert_eq!(times(&read("test:db", DB).unwrap(), false), expected);
         assert_eq!(read("test:db", "usage: db start|stop"), None);
         assert_eq!(
             (parse_duration("20 s"), parse_duration("1500ms"), parse_duration("soon")),

@@ -9,10 +9,14 @@ use std::{
 use quorate_agent_definition::{
     self as definition, ocf,
     program::{self, ReadyCondition, ServiceChecks},
+    roles,
 };
-use quorate_core::{recovery::ProcessEventKind, types::service::Service};
+use quorate_core::{
+    recovery::{ObservedRole, ProcessEventKind},
+    types::service::Service,
+};
 use quorate_processes::{
-    Event, Health, Instance, InstanceError, Notification, SignalName, check::Check, traversal_error,
+    Event, FoundRole, Health, Instance, InstanceError, Notification, SignalName, check::Check, traversal_error,
 };
 use quorate_proto::v1::{self, service::Kind};
 use tokio::{
@@ -23,6 +27,7 @@ use tokio::{
 use super::{
     launch::advised_times,
     reasons::{end_event, stop_failure, was_killed},
+    roles::replica::{ReplicaOrder, ReplicaTask},
     unit::{Unit, UnitCommand, UnitInputs},
 };
 
@@ -54,6 +59,10 @@ struct CheckState {
     monitor_failures: u32,
     /// The reason why the instance is not ready, as last reported to the core.
     unready_reason: String,
+    /// The task of an instance whose service has a promoted role.
+    replica: Option<ReplicaTask>,
+    /// The time between two checks of its score and its role.
+    replica_interval: Option<Duration>,
 }
 
 /// A pending check of the instance. It runs concurrently, so orders do not wait for it.
@@ -89,6 +98,8 @@ impl Unit {
             awaits_health: false,
             monitor_failures: 0,
             unready_reason: String::new(),
+            replica: ReplicaTask::start(&self, ready),
+            replica_interval: roles::check_interval(&message),
         };
         state.schedule();
         if let (false, ReadyCondition::Reported, Some(Kind::Program(program))) =
@@ -107,9 +118,13 @@ impl Unit {
                         state.redefine(&service);
                         new_monitor = service.safeguards.is_resource.then(|| Box::pin(monitor_order(service)));
                     }
+                    Some(UnitCommand::Replica(order)) => state.replica.iter().for_each(|task| task.send(order.clone())),
                     Some(UnitCommand::StopTimeout(timeout)) => {
                         let message = v1::Service { stop_timeout: timeout.try_into().ok(), ..message.clone() };
-                        if let Ok(program) = program::template(&message, ocf::ActionTimes::default()) {
+                        // The commands of a role name its replica, which a template does not know.
+                        if let Ok(program) = program::template(&message, ocf::ActionTimes::default())
+                            && !self.slot.service.is_role()
+                        {
                             send_order(&instance, UnitCommand::ExtendStop(Box::new(program)), state.signal).await;
                         }
                     }
@@ -204,6 +219,17 @@ impl Unit {
                     self.report_unhealthy(why).await;
                 }
             }
+            Event::WrongRole(found) => {
+                let role = match found {
+                    FoundRole::Promoted => ObservedRole::Promoted,
+                    FoundRole::Unpromoted => ObservedRole::Unpromoted,
+                    FoundRole::Failed => ObservedRole::Failed,
+                };
+                self.report(ProcessEventKind::WrongRole(role)).await;
+            }
+            Event::RoleKilled => {
+                self.report_unhealthy("it was killed, since its demotion failed or was late".into()).await
+            }
             Event::Unhealthy { silent } => {
                 self.report_unhealthy(format!("its watchdog was silent for {}", humantime::format_duration(silent)))
                     .await;
@@ -232,7 +258,10 @@ impl Unit {
             let interval = health.as_ref().map(|(_, _, interval, _)| *interval).or(*report_interval);
             let has_check = interval.is_some_and(|interval| interval <= MAX_AWAITED_INTERVAL);
             self.set_health_pending(state, has_check && self.service.has_rolling_changes()).await;
-            self.report(ProcessEventKind::Ready).await;
+            match &state.replica {
+                Some(task) => task.send(ReplicaOrder::Ready),
+                None => self.report(ProcessEventKind::Ready).await,
+            }
         }
     }
 
@@ -273,12 +302,16 @@ impl CheckState {
         let message = definition::message(service);
         if let (Ok(checks), Ok(signal)) = (program::checks(&message), program::transition_signal(&message)) {
             (self.checks, self.signal, self.failures) = (checks, signal, 0);
+            self.replica_interval = roles::check_interval(&message);
             self.schedule();
         }
     }
 
     /// Schedules the next check: for readiness until the instance is ready, and for health after that.
     fn schedule(&mut self) {
+        if let Some(task) = &self.replica {
+            task.send(ReplicaOrder::CheckEvery(self.replica_interval.filter(|_| !self.in_maintenance)));
+        }
         let (check, timeout, interval) = match (&self.checks.readiness, &self.checks.health) {
             _ if self.in_maintenance => return self.next_check = None,
             (ReadyCondition::Check(check, timeout, interval), _) if !self.ready => (check, *timeout, *interval),
@@ -316,7 +349,7 @@ async fn send_order(instance: &Instance, order: UnitCommand, signal: SignalName)
         UnitCommand::Monitor(ref kind) => instance.set_monitor(kind),
         UnitCommand::ExtendStop(ref program) => instance.extend_stop(program),
         // The unit turns these into other orders.
-        UnitCommand::Define(_) | UnitCommand::StopTimeout(_) => Ok(()),
+        UnitCommand::Define(_) | UnitCommand::StopTimeout(_) | UnitCommand::Replica(_) => Ok(()),
     };
     while send() == Err(InstanceError::Busy) {
         sleep(ORDER_RETRY_INTERVAL).await;

@@ -41,7 +41,7 @@ impl Record {
 
     /// Returns the service and the index of the instance, or `None` if the record is invalid.
     pub fn slot(&self) -> Option<Slot> {
-        Some(Slot { service: ServiceName::new(&self.service).ok()?, index: self.index })
+        Some(Slot { service: ServiceName::or_role(&self.service).ok()?, index: self.index })
     }
 
     /// Returns the definition with which the instance was started.

@@ -3,8 +3,7 @@
 use std::{
     collections::HashMap,
     ffi::OsString,
-    io,
-    path::{Path, PathBuf},
+    path::{Path, PathBuf, absolute},
     sync::Arc,
     time::Duration,
 };
@@ -12,21 +11,24 @@ use std::{
 use quorate_agent_definition::{self as definition, context::InstanceContext, program};
 use quorate_core::{
     recovery::{FenceEvent, ProcessEvent, ProcessEventKind, ProcessOrder},
-    types::{Epoch, Slot, Token, service::Service},
+    types::{Epoch, NodeName, Slot, Token, service::Service},
     wire::Request,
 };
-use quorate_processes::{Event, Instance, Moment, RightToRun, SweepOutcome, sweep};
-use quorate_proto::v1;
+use quorate_processes::{Moment, RightToRun};
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{
     end_report::Reporter,
     fencing::{FenceExecutor, TimedWork},
-    fencing_file, key_file,
+    fencing_file,
+    inherited::InheritedInstance,
+    key_file,
     keys::{self, ServiceKeys},
     launch::StartInputs,
     record::{Record, folder_name},
+    roles::replica::ReplicaOrder,
+    stand_ins::StandIns,
     strays,
     unit::{Unit, UnitCommand, UnitInputs},
 };
@@ -62,6 +64,8 @@ pub struct ServiceEnv {
     pub keys: ServiceKeys,
     /// The users as which services may run. `None` allows all.
     pub users: Option<Arc<[String]>>,
+    /// The stand-ins for Pacemaker's commands.
+    pub stand_ins: StandIns,
 }
 
 impl ServiceEnv {
@@ -85,78 +89,6 @@ pub struct SupervisorOrder {
 
 /// The time until which each run may continue.
 pub type Rights = Vec<(Slot, u64, RightToRun)>;
-
-/// An instance that outlived the agent that started it.
-#[derive(Debug)]
-pub struct InheritedInstance {
-    slot: Slot,
-    run: u64,
-    service: Arc<Service>,
-    generation: u64,
-    level: u32,
-    /// The runner of the instance, if it responds.
-    runner: Option<ConnectedRunner>,
-}
-
-/// Searches for instances that earlier starts of the agent have left, and returns all that may still run.
-///
-/// # Errors
-/// Those of the file system. The agent must not start then, since it would report that nothing is left (F1).
-pub async fn find_inherited(env: &ServiceEnv) -> io::Result<Vec<InheritedInstance>> {
-    let outcome = sweep(&env.root).await.map_err(|error| {
-        io::Error::new(
-            error.kind(),
-            format!("cannot look for services of earlier starts in {}: {error}", env.root.display()),
-        )
-    })?;
-    let mut inherited = Vec::new();
-    for (folder, outcome) in outcome {
-        // A runner that cannot be reached may be in maintenance, so the primary decides when it ends.
-        if matches!(&outcome, SweepOutcome::AdoptFailed(error) if error.unreachable_runner().is_some()) {
-            inherited.extend(identify_by_name(&folder));
-            continue;
-        }
-        let runner = match outcome {
-            SweepOutcome::Running(instance, events) => Ok((instance, events)),
-            SweepOutcome::Gone(_) => continue,
-            SweepOutcome::Cleaned(_) => {
-                tracing::warn!(folder = %folder.display(), "killed a service that had lost its runner");
-                continue;
-            }
-            SweepOutcome::AdoptFailed(error) => Err(error.to_string()),
-            SweepOutcome::CleanupFailed(error) => Err(error.to_string()),
-        };
-        let runner =
-            runner.inspect_err(|error| tracing::error!(folder = %folder.display(), "a service may still run: {error}"));
-        inherited.extend(identify(&folder, runner.ok()));
-    }
-    Ok(inherited)
-}
-
-/// A connected runner, and its events.
-type ConnectedRunner = (Box<Instance>, mpsc::Receiver<Event>);
-
-/// Returns the instance in a folder.
-fn identify(folder: &Path, runner: Option<ConnectedRunner>) -> Option<InheritedInstance> {
-    let stored = Record::read(folder).and_then(|record| {
-        Some((record.slot()?, definition::decode(record.version, &record.definition()).ok()?, record))
-    });
-    if let Some((slot, service, Record { run, generation, level, .. })) = stored {
-        return Some(InheritedInstance { slot, run, service: Arc::new(service), generation, level, runner });
-    }
-    identify_by_name(folder)
-}
-
-/// Identifies an instance by the name of its folder, and gives it a definition of version 0.
-fn identify_by_name(folder: &Path) -> Option<InheritedInstance> {
-    tracing::warn!(folder = %folder.display(), "files of an instance are lost or damaged, so it restarts, but not during maintenance");
-    let (name, index) = folder.file_name()?.to_str()?.rsplit_once('.')?;
-    let kind = Some(v1::service::Kind::Program(v1::Program { command: vec!["false".into()], ..<_>::default() }));
-    let unknown = v1::Service { name: name.into(), kind, fencing: v1::Fencing::Required.into(), ..<_>::default() };
-    let service = Arc::new(definition::parse(0, &unknown).ok()?);
-    let slot = Slot { service: service.name.clone(), index: index.parse().ok()? };
-    Some(InheritedInstance { slot, run: 0, service, generation: 0, level: 0, runner: None })
-}
 
 /// Executes the process orders of the core.
 #[derive(Debug)]
@@ -292,8 +224,8 @@ impl Supervisor {
         let (orders, orders_rx) = mpsc::channel(MAX_UNIT_ORDERS);
         let (right_tx, right) = watch::channel(right);
         let (folder, events) = (self.folder(&slot), self.events.clone());
-        let key = key.map(|key| self.env.keys.add(key, slot.service.as_str()));
-        let unit = Unit { slot: slot.clone(), run, folder, service, events, _key: key };
+        let key = key.map(|key| self.env.keys.add(key, slot.service.without_role()));
+        let unit = Unit { slot: slot.clone(), run, node: self.env.node.clone(), folder, service, events, _key: key };
         self.units.insert(slot, UnitHandle { run, orders, right: right_tx });
         (unit, UnitInputs { orders: orders_rx, right })
     }
@@ -333,14 +265,27 @@ impl Supervisor {
 
     fn execute(&mut self, SupervisorOrder { order, right, end_request }: SupervisorOrder) {
         match order {
-            ProcessOrder::Launch { slot, run, service, generation, level, token, epoch, requires_fencing } => {
+            ProcessOrder::Launch {
+                slot,
+                run,
+                service,
+                generation,
+                level,
+                token,
+                epoch,
+                requires_fencing,
+                promoted,
+            } => {
                 if service.safeguards.is_resource {
                     fencing_file::reset(&self.folder(&slot), requires_fencing);
                 }
                 let record = Record::new(&slot, run, service.version, generation, level, &service.body);
                 let hook =
                     end_request.zip(self.env.reporter.as_ref()).and_then(|(request, reporter)| reporter.hook(&request));
-                let context = self.context(&slot, epoch, token, requires_fencing);
+                let context = InstanceContext {
+                    promoted_nodes: Vec::from_iter(promoted.iter().map(NodeName::as_str)).join(" "),
+                    ..self.context(&service, &slot, epoch, token, requires_fencing)
+                };
                 let start = StartInputs { hook, ..self.new_start(context, record) };
                 let (unit, inputs) = self.register_unit(slot, run, service, right, Some(&start.key));
                 tokio::spawn(unit.start(start, inputs));
@@ -357,7 +302,7 @@ impl Supervisor {
                     fencing_file::create(&self.folder(&slot));
                 }
                 let record = Record::new(&slot, run, service.version, 0, 0, &service.body);
-                let context = self.context(&slot, Epoch(0), None, requires_fencing);
+                let context = self.context(&service, &slot, Epoch(0), None, requires_fencing);
                 let start = self.new_start(context, record);
                 tokio::spawn(self.register_unit(slot, run, service, right, None).0.stop_stray(start));
             }
@@ -378,14 +323,47 @@ impl Supervisor {
                 self.send_order(&slot, run, UnitCommand::Maintenance(false));
             }
             ProcessOrder::Redefine { slot, run, service } => self.send_order(&slot, run, UnitCommand::Define(service)),
+            ProcessOrder::Notify { slot, run, notification } => {
+                self.send_order(&slot, run, UnitCommand::Replica(ReplicaOrder::Notify(notification)));
+            }
+            ProcessOrder::Demote { slot, run } => {
+                self.send_order(&slot, run, UnitCommand::Replica(ReplicaOrder::Demote))
+            }
             ProcessOrder::Signal { slot, run } => self.send_order(&slot, run, UnitCommand::Signal),
         }
     }
 
-    fn context(&self, slot: &Slot, epoch: Epoch, token: Option<Token>, requires_fencing: bool) -> InstanceContext {
-        let ServiceEnv { node, endpoint, bus, .. } = self.env.clone();
-        let token = token.map(|token| token.to_string());
-        InstanceContext { slot: slot.clone(), node, epoch: epoch.0, token, endpoint, bus, requires_fencing }
+    /// Returns the context of an instance, and installs the stand-ins if it needs them.
+    fn context(
+        &self,
+        service: &Service,
+        slot: &Slot,
+        epoch: Epoch,
+        token: Option<Token>,
+        requires_fencing: bool,
+    ) -> InstanceContext {
+        let ServiceEnv { node, endpoint, bus, stand_ins, .. } = self.env.clone();
+        if service.safeguards.is_resource
+            && (service.role().is_some() || definition::message(service).pacemaker_commands)
+        {
+            stand_ins.install();
+        }
+        let text = |path: &Path| absolute(path).unwrap_or_default().to_string_lossy().into_owned();
+        // A node has at most one live instance of a service, which is that of its last run.
+        let is_replica = |other: &Slot| service.as_role().is_some_and(|(replicas, _)| *replicas == other.service);
+        let replica = self.units.iter().filter(|(other, _)| is_replica(other)).max_by_key(|(_, handle)| handle.run);
+        InstanceContext {
+            node,
+            epoch: epoch.0,
+            token: token.map(|token| token.to_string()),
+            endpoint,
+            bus,
+            requires_fencing,
+            replica_folder: replica.map(|(slot, _)| text(&self.folder(slot))).unwrap_or_default(),
+            stand_ins: text(&stand_ins.folder),
+            sockets: Vec::from_iter(stand_ins.sockets.iter().map(|path| text(path))).join("\n"),
+            ..InstanceContext::of(slot.clone())
+        }
     }
 
     fn new_start(&self, context: InstanceContext, record: Record) -> StartInputs {
@@ -421,7 +399,7 @@ impl Supervisor {
     fn probe(&mut self, service: Arc<Service>, is_retry: bool, requires_fencing: bool) {
         let slot = Slot { service: service.name.clone(), index: 0 };
         self.watch_secrets(slot.clone(), service.clone());
-        let context = self.context(&slot, Epoch(0), None, requires_fencing);
+        let context = self.context(&service, &slot, Epoch(0), None, requires_fencing);
         let (probes, users, events) = (self.probe_slots.clone(), self.env.users.clone(), self.events.clone());
         let root = self.env.root.clone();
         tokio::spawn(async move {

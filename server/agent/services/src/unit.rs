@@ -18,7 +18,7 @@ use tokio::{
 };
 
 use super::reasons::{EARLIER_RUN_ALIVE, RUNNER_KILLED, end_event, stop_failure, with_hint};
-use crate::keys::ServiceKeyGuard;
+use crate::{keys::ServiceKeyGuard, roles::replica::ReplicaOrder};
 
 /// Timeout for the clean-up of processes that have lost their runner.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -46,6 +46,8 @@ pub(super) enum UnitCommand {
     Monitor(RunKind),
     /// Sets the definition for all further checks.
     Define(Arc<Service>),
+    /// An order for an instance of a service with a promoted role.
+    Replica(ReplicaOrder),
 }
 
 /// One run of an instance.
@@ -53,6 +55,8 @@ pub(super) enum UnitCommand {
 pub(super) struct Unit {
     pub slot: Slot,
     pub run: u64,
+    /// The name of this node.
+    pub node: String,
     pub folder: PathBuf,
     pub service: Arc<Service>,
     pub events: mpsc::Sender<ProcessEvent>,
@@ -69,6 +73,20 @@ pub(super) struct UnitInputs {
 }
 
 impl Unit {
+    /// Returns a copy for another task. The access key stays with the original.
+    pub(super) fn without_key(&self) -> Self {
+        let (slot, node, folder) = (self.slot.clone(), self.node.clone(), self.folder.clone());
+        Self {
+            slot,
+            run: self.run,
+            node,
+            folder,
+            service: self.service.clone(),
+            events: self.events.clone(),
+            _key: None,
+        }
+    }
+
     pub(super) async fn reconnect(
         &self,
         instance: &Instance,

@@ -18,7 +18,7 @@ use tokio::net::UnixListener;
 use super::listeners::BACKLOG;
 
 /// File name of the socket in the data folder.
-const FILE: &str = "api.sock";
+pub(super) const FILE: &str = "api.sock";
 
 /// Removes the socket when the agent stops.
 #[derive(Debug)]

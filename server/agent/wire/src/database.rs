@@ -25,6 +25,7 @@ use super::{
     primitives::{identity, identity_to_pb, service_name, view, view_id, view_id_to_pb, view_to_pb},
     quorum::{grant, grant_to_pb},
     recovery::{self, service_to_pb},
+    roles,
     values::{self, millis},
 };
 
@@ -70,6 +71,7 @@ pub fn change_to_pb(change: &Change) -> Vec<u8> {
             epoch: epoch.0,
             changes: changes.iter().map(fencing::change_to_pb).collect(),
         }),
+        ChangeKind::Attribute { key, attribute } => Kind::Attribute(roles::attribute_to_pb(key, attribute.as_ref())),
         ChangeKind::LongestTtl { ttl, epoch } => {
             Kind::LongestTtl(pb::LongestTtl { millis: millis(*ttl), epoch: epoch.0 })
         }
@@ -107,6 +109,10 @@ pub fn change(message: pb::Change) -> Result<Change, RecordError> {
             epoch: Epoch(from.epoch),
             changes: from.changes.into_iter().map(fencing::change).collect::<Result<_, _>>()?,
         },
+        Kind::Attribute(from) => {
+            let (key, attribute) = roles::attribute(from)?;
+            ChangeKind::Attribute { key, attribute }
+        }
         Kind::LongestTtl(from) => {
             ChangeKind::LongestTtl { ttl: Duration::from_millis(from.millis), epoch: Epoch(from.epoch) }
         }
@@ -429,6 +435,11 @@ fn catalog_to_pb(catalog: &Catalog) -> pb::Catalog {
             .collect(),
         previous: catalog.previous.values().map(|service| service_to_pb(service)).collect(),
         fencing: (catalog.fencing != <_>::default()).then(|| fencing::state_to_pb(&catalog.fencing)),
+        attributes: catalog
+            .attributes
+            .iter()
+            .map(|(key, content)| roles::attribute_to_pb(key, Some(content)))
+            .collect(),
     }
 }
 
@@ -439,6 +450,8 @@ fn catalog(from: pb::Catalog) -> Result<Catalog, WireError> {
     catalog.previous = from.previous.into_iter().map(by_name).collect::<Result<_, _>>()?;
     catalog.fencing = fencing::state(from.fencing.unwrap_or_default())?;
     catalog.index_groups();
+    let attributes = from.attributes.into_iter().map(roles::attribute).collect::<Result<Vec<_>, _>>()?;
+    catalog.attributes = attributes.into_iter().filter_map(|(key, content)| Some((key, content?))).collect();
     for stored_intent in from.intents {
         let (name, intent) = intent(stored_intent)?;
         catalog.stop_intents.extend(intent.map(|intent| (name, intent)));

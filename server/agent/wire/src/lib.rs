@@ -19,6 +19,7 @@ mod payload;
 mod primitives;
 mod quorum;
 mod recovery;
+mod roles;
 mod safety;
 mod site;
 #[cfg(test)]
@@ -40,3 +41,4 @@ pub mod parts {
 
 pub use coordination::{decode_request, encode_request};
 pub use frame::{decode, encode};
+pub use roles::attribute_to_pb;

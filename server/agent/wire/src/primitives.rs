@@ -221,7 +221,7 @@ pub fn view(from: pb::ViewRecord) -> Result<Arc<ViewRecord>, WireError> {
 
 /// Reads the name of a service.
 pub fn service_name(field: &'static str, text: &str) -> Result<ServiceName, WireError> {
-    ServiceName::new(text).map_err(|source| WireError::Name { field, source })
+    ServiceName::or_role(text).map_err(|source| WireError::Name { field, source })
 }
 
 /// Reads a list of names of services.

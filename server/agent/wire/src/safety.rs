@@ -15,7 +15,7 @@ use quorate_proto::peer::v1 as pb;
 use super::{
     bounds::{WireError, id, list, name, required, text, truncate},
     primitives::{enum_conversions, identity, identity_to_pb, nanos, service_name, service_names, slot, slot_to_pb},
-    site,
+    roles, site,
 };
 
 enum_conversions!(action_to_pb, action, FenceAction, pb::FenceAction, "job.action", { Off, Status, On });
@@ -101,6 +101,7 @@ pub(super) fn node_to_pb(from: &NodeSafety) -> pb::NodeSafety {
         shuts_down: from.shuts_down,
         maintenance_revision: from.maintenance_revision,
         site: from.site.as_deref().map(site::state_to_pb),
+        replicas: from.replicas.iter().map(roles::replica_to_pb).collect(),
     }
 }
 
@@ -131,6 +132,7 @@ pub(super) fn node(from: pb::NodeSafety) -> Result<NodeSafety, WireError> {
         shuts_down: from.shuts_down,
         maintenance_revision: from.maintenance_revision,
         site: from.site.map(site::state).transpose()?.map(Arc::new),
+        replicas: roles::replicas(from.replicas)?,
     })
 }
 
@@ -142,6 +144,7 @@ pub(super) fn orders_to_pb(from: &NodeOrders) -> pb::NodeOrders {
         action: action_to_pb(job.action),
     };
     pb::NodeOrders {
+        roles: from.roles.iter().map(roles::orders_to_pb).collect(),
         probes: from.probes.iter().map(ToString::to_string).collect(),
         strays: from.strays.iter().map(slot_to_pb).collect(),
         jobs: from.jobs.iter().map(job).collect(),
@@ -169,6 +172,7 @@ pub(super) fn orders(from: pb::NodeOrders) -> Result<NodeOrders, WireError> {
     let stop_timeout = |(name, time): (String, u64)| Ok((service_name(field, &name)?, Duration::from_nanos(time)));
     let stop_timeouts: Vec<_> = list(field, Vec::from_iter(from.stop_timeout_nanos), stop_timeout)?;
     Ok(NodeOrders {
+        roles: roles::orders(from.roles)?,
         fenced_resources: service_names("orders.fenced_resources", from.fenced_resources)?.into_iter().collect(),
         stop_timeouts: stop_timeouts.into_iter().collect(),
         probes: service_names("orders.probes", from.probes)?,

@@ -2,6 +2,7 @@
 
 use std::os::unix::net::UnixStream;
 
+use super::actions::Client;
 use crate::wire::Order;
 
 /// Capacity of the input queue.
@@ -11,7 +12,7 @@ pub(super) const INPUT_CAPACITY: usize = 256;
 pub(super) enum Input {
     /// Some child has ended.
     ChildExited,
-    /// The timer went off.
+    /// The timer went off, or the client of an action has disconnected.
     Timer,
     /// An agent has connected.
     Connected(UnixStream),
@@ -19,6 +20,8 @@ pub(super) enum Input {
     Order(u64, Order),
     /// This connection has ended.
     Disconnected(u64),
+    /// A client requests an action.
+    Action(Client),
     /// The service has sent datagrams.
     Notifications,
     /// The dependents have ended after the loss of the agent, or the wait for them has timed out.

@@ -67,7 +67,7 @@ impl Machine {
 
     /// Handles the exit of a child: a job, or a detached process.
     pub(super) fn on_exit(&mut self, pid: i32, exit: Exit) {
-        let Some(job) = self.job.take_if(|job| job.pid == pid) else { return };
+        let Some(job) = self.job.take_if(|job| job.pid == pid) else { return self.on_other_exit(pid, exit) };
         let ExitReasons { first, last } = self.exit_reasons();
         match job.role {
             Role::Daemon | Role::Task | Role::Start => {
@@ -82,14 +82,15 @@ impl Machine {
             }
             Role::Monitor => {
                 self.kill_group(pid);
-                self.on_monitor_result(health(exit, last.or(job.status)));
+                let health = self.health_in_role(exit, health(exit, last.or(job.status)));
+                self.on_monitor_result(health);
             }
             Role::Stop => self.on_stop_ended(self.stop_outcome(exit, last.or(job.status))),
             Role::Kill => self.on_kill_ended(self.stop_outcome(exit, last.or(job.status))),
         }
     }
 
-    fn exit_reasons(&self) -> ExitReasons {
+    pub(super) fn exit_reasons(&self) -> ExitReasons {
         self.log.as_ref().map(Log::take_reasons).unwrap_or_default()
     }
 

@@ -8,6 +8,7 @@ use std::{
 };
 
 use super::{
+    actions::Actions,
     children::{Children, ReapResult},
     error_log::log_error,
     input::{INPUT_CAPACITY, Input},
@@ -52,6 +53,7 @@ pub(super) struct Machine {
     pub(super) record: RunRecord,
     pub(super) phase: Phase,
     pub(super) job: Option<Job>,
+    pub(super) actions: Actions,
     pub(super) agent: AgentState,
     pub(super) right: RightToRun,
     pub(super) lapsed: bool,
@@ -100,6 +102,7 @@ impl Machine {
             inputs,
             phase: Phase::Starting,
             job: None,
+            actions: Actions::default(),
             agent: AgentState::awaiting_first(),
             lapsed: false,
             in_maintenance: false,
@@ -160,6 +163,7 @@ impl Machine {
             }
             self.handle_deadlines(Moment::now());
             self.reap();
+            self.advance_actions(Moment::now());
         }
         if let Some(folder) = self.own_folder() {
             folder.remove_sockets();
@@ -186,6 +190,7 @@ impl Machine {
             Input::Disconnected(number) => self.on_disconnected(number),
             Input::Order(number, order) if self.agent.is_current(number) => self.on_order(order),
             Input::Order(..) => {}
+            Input::Action(client) => self.on_action_request(client),
             Input::Notifications => {
                 self.read_notifications();
                 self.notify_socket.watch();
@@ -280,7 +285,7 @@ impl Machine {
             if is_expired(self.job.as_ref().and_then(|job| job.deadline)) {
                 self.on_job_timeout();
             }
-            if is_expired(self.monitor_at) {
+            if is_expired(self.next_monitor()) {
                 self.monitor_at = None;
                 self.run_monitor();
             }
@@ -316,9 +321,14 @@ impl Machine {
         let work = match &self.frozen {
             None if self.in_maintenance => [None; 3],
             Some(frozen) => [Some(frozen.recheck_at), None, None],
-            None => [self.job.as_ref().and_then(|job| job.deadline), self.monitor_at, self.watchdog_at],
+            None => [self.job.as_ref().and_then(|job| job.deadline), self.next_monitor(), self.watchdog_at],
         };
-        [phase, right, self.agent.deadline].into_iter().chain(work).flatten().min()
+        [phase, right, self.agent.deadline, self.actions.deadline()].into_iter().chain(work).flatten().min()
+    }
+
+    /// Returns the time of the next monitor command. It waits for an action.
+    fn next_monitor(&self) -> Option<Moment> {
+        self.monitor_at.filter(|_| !self.actions.is_running())
     }
 
     /// Reaps all children that have exited, and notices when none is left.

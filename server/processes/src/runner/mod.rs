@@ -5,6 +5,7 @@
 //!   state.rs     state of the loop: phase of the instance, current job, connected agent
 //!   machine.rs   the event loop: one input at a time, expired deadlines first
 //!     job.rs        starts the programs of a service, and handles their exits and timeouts
+//!     actions.rs    promotions and other commands that clients request
 //!     agent.rs      agents that connect and disconnect, and the orphan policy
 //!     stopping.rs   stop signal, then SIGKILL, until the kernel reports that no child is left
 //!     freezing.rs   SIGSTOP and SIGCONT to all processes
@@ -22,6 +23,7 @@
 //!
 //! The runner keeps no descriptor of the agent open, and passes none on (descriptors.rs).
 
+mod actions;
 mod agent;
 mod children;
 mod connection;
@@ -133,6 +135,9 @@ fn prepare(launch: Launch, spawner: Spawner, lock: File) -> io::Result<Machine> 
     rustix::stdio::dup2_stdin(&null)?;
     let (sender, inputs) = sync_channel(INPUT_CAPACITY);
     connection::listen(spawner.folder(), sender.clone())?;
+    if !launch.program.actions.is_empty() {
+        actions::listen(spawner.folder(), sender.clone())?;
+    }
     let notify_socket = notify::NotifySocket::start(spawner.folder(), spawner.account(), sender.clone())?;
     listen_to_signals(sender.clone())?;
     daemons::start_recorder(spawner.folder().clone(), launch.run)?;

@@ -67,6 +67,7 @@ impl Machine {
         });
         (self.monitor_at, self.watchdog_at, self.frozen, self.agent.deadline) = (None, None, None, None);
         self.emit(Event::Stopping(reason));
+        self.cancel_action();
         match self.launch.program.kind.clone() {
             Kind::Commands { stop, timeout: limit, .. } if self.needs_undo => {
                 self.run_stop_command(&stop, limit.min(stop_timeout))
@@ -113,7 +114,10 @@ impl Machine {
         {
             *timeout = limit;
             if let Some(command) = command {
-                (*stop, *kill) = (command.clone(), Some(command));
+                if kill.as_ref() == Some(stop) || program.actions.is_empty() {
+                    *kill = Some(command.clone());
+                }
+                *stop = command;
             }
         }
     }

@@ -27,8 +27,8 @@ use quorate_proto::{
 use super::{
     ApiError, MAX_ATTEMPTS, RecoveryRpc, rights,
     safeguards::{
-        fence_wait_warnings, fencing_warning, group_warning, loss_timeout_warning, preference_warning, rolling_warning,
-        shrink_warning, stop_timeout_warning, ticket_warning,
+        fence_wait_warnings, fencing_warning, group_warning, loss_timeout_warning, preference_warning, replica_warning,
+        rolling_warning, shrink_warning, stop_timeout_warning, ticket_warning,
     },
 };
 
@@ -86,6 +86,7 @@ impl RecoveryRpc {
                 preference_warning,
                 stop_timeout_warning,
                 loss_timeout_warning,
+                replica_warning,
             ] {
                 response.warnings.extend(services.values().filter_map(|service| warning(catalog, &changed, service)));
             }
@@ -180,6 +181,9 @@ fn parse_services(services: &[v1::Service]) -> Result<BTreeMap<ServiceName, Serv
     let (mut parsed, mut errors) = (BTreeMap::new(), Vec::new());
     for service in services {
         match definition::parse(0, service) {
+            Ok(Service { name, .. }) if name.is_role() => {
+                errors.push(format!("{name} is a role: set `promoted` in the service {}", name.without_role()));
+            }
             Ok(service) => {
                 if let Some(duplicate) = parsed.insert(service.name.clone(), service) {
                     errors.push(format!("service {} is defined twice", duplicate.name));
@@ -214,7 +218,7 @@ fn plan(catalog: &Catalog, services: &BTreeMap<ServiceName, Service>, prune: boo
     let mut note = |name: &ServiceName, kind: v1::ChangeKind, fields, goes_on| {
         changes.push(ServiceChange { name: name.to_string(), kind: kind.into(), fields, goes_on });
     };
-    let removed = catalog.services.keys().filter(|name| prune && !services.contains_key(*name));
+    let removed = catalog.services.keys().filter(|name| prune && !name.is_role() && !services.contains_key(*name));
     for name in removed {
         note(name, v1::ChangeKind::Removed, Vec::new(), false);
         edits.push(Edit::Remove(name.clone()));
@@ -254,6 +258,9 @@ fn validate(catalog: &Catalog, edits: &[Edit], max_loss_time: Duration) -> Resul
         CatalogError::UnknownService { service, other } if catalog.services.contains_key(other) => {
             format!("service {service} names {other}, which this change removes")
         }
+        CatalogError::UnknownService { service, other } if changed.services.contains_key(other.without_role()) => {
+            format!("service {service} names {other}, but {} has no `promoted`", other.without_role())
+        }
         fault => fault.to_string(),
     };
     let mut errors: Vec<String> = changed.errors_within(max_loss_time).iter().map(text).collect();
@@ -289,7 +296,8 @@ async fn definition_warnings(
         }
         let description = descriptions.get(&agent.agent).and_then(Option::as_ref);
         let errors = description.map(|description| metadata::parameter_errors(&agent, description)).unwrap_or_default();
-        warnings.extend(errors.into_iter().map(|fault| format!("service {}: {fault}", service.name)));
+        let role = description.and_then(|of| metadata::role_warning(of, service.role().is_some(), service.is_single()));
+        warnings.extend(errors.into_iter().chain(role).map(|fault| format!("service {}: {fault}", service.name)));
     }
     warnings
 }

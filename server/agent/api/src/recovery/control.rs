@@ -32,7 +32,7 @@ impl RecoveryRpc {
                 self.set_intent("action.disable.service", &args.service, IntentChange::Disable(cause)).await
             }
             Action::Restart(name) => {
-                let name = parse_service_name("action.restart", &name)?;
+                let name = parse_service_or_role("action.restart", &name)?;
                 // A completed task runs again only as a new version.
                 let task = self.catalog().await?.services.get(&name).is_some_and(|service| service.task);
                 if task {
@@ -89,7 +89,7 @@ impl RecoveryRpc {
     ) -> Result<u64, ApiError> {
         let field = "action.restart_instance";
         self.0.check_features(Features::FENCING).await?;
-        match self.catalog().await?.services.get(&parse_service_name(field, &name)?) {
+        match self.catalog().await?.services.get(&parse_service_or_role(field, &name)?) {
             None => return Err(ApiError::ServiceNotFound { name }),
             Some(definition) if definition.task => {
                 return Err(ApiError::bad_request(field, "a task restarts as a whole"));
@@ -270,8 +270,18 @@ impl IntentChange {
     }
 }
 
+/// Parses the name of a service. `ListServices` omits roles, so nobody would see an intent or a maintenance of one.
 fn parse_service_name(field: &'static str, text: &str) -> Result<ServiceName, ApiError> {
-    ServiceName::new(text).map_err(|error| ApiError::bad_request(field, error.to_string()))
+    match parse_service_or_role(field, text)? {
+        name if name.is_role() => {
+            Err(ApiError::bad_request(field, format!("{name} is a role: switch it over, or name its service")))
+        }
+        name => Ok(name),
+    }
+}
+
+fn parse_service_or_role(field: &'static str, text: &str) -> Result<ServiceName, ApiError> {
+    ServiceName::or_role(text).map_err(|error| ApiError::bad_request(field, error.to_string()))
 }
 
 fn check_reason(field: &'static str, text: String) -> Result<String, ApiError> {

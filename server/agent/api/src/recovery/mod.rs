@@ -107,7 +107,7 @@ impl RecoveryRpc {
         };
         let drained =
             |(node, reason): (&NodeName, &String)| DrainedNode { node_name: node.to_string(), reason: reason.clone() };
-        let rest = catalog.services.values().filter(|service| service.name.as_str() > after.as_str());
+        let rest = catalog.definitions().filter(|service| service.name.as_str() > after.as_str());
         let mut services: Vec<_> = rest.map(defined).collect();
         let total = services.len();
         let last = page::truncate(&mut services, size).and_then(|last| last.service.as_ref());

@@ -50,7 +50,7 @@ impl RecoveryRpc {
 
     /// Checks a request, and returns how long to wait.
     fn check_output_request(&self, request: &ReadServiceOutputRequest) -> Result<Duration, ApiError> {
-        ServiceName::new(&request.service).map_err(|error| ApiError::bad_request("service", error.to_string()))?;
+        ServiceName::or_role(&request.service).map_err(|error| ApiError::bad_request("service", error.to_string()))?;
         if request.lines.is_some_and(|lines| lines > MAX_LINES) {
             return Err(ApiError::bad_request("lines", format!("at most {MAX_LINES} lines can be asked for")));
         }

@@ -135,7 +135,7 @@ fn parse_participant(message: v1::Participant) -> Result<ParticipantSpec, ApiErr
         return Err(ApiError::bad_request("participant.deadline", "100 ms to 1 h are allowed"));
     }
     let name = |text: &String| {
-        ServiceName::new(text).map_err(|error| ApiError::bad_request("participant.requires", error.to_string()))
+        ServiceName::or_role(text).map_err(|error| ApiError::bad_request("participant.requires", error.to_string()))
     };
     let requires = message.requires.iter().map(name).collect::<Result<_, _>>()?;
     Ok(ParticipantSpec { name: message.name.into(), level: message.level, requires, phase_timeout: deadline, isolate })

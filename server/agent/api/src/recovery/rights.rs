@@ -39,9 +39,9 @@ pub(super) fn check_edits(caller: &Caller, catalog: &Catalog, edits: &[Edit]) ->
 fn check_influence(caller: &Caller, catalog: &Catalog, service: &Service) -> Result<(), ApiError> {
     // The rules decide, not the mode, so that the report of the mode `open` is complete.
     let is_author = |other: &Service| definition_needs(other).iter().all(|need| caller.permit.has_right(need));
-    let named = service.dependencies().chain(&service.placement.apart).filter_map(|name| catalog.services.get(name));
-    let of_ticket =
-        catalog.services.values().filter(|other| service.ticket.is_some() && other.ticket == service.ticket);
+    let named = service.dependencies().chain(&service.placement.apart);
+    let named = named.filter_map(|name| catalog.services.get(name.without_role()));
+    let of_ticket = catalog.definitions().filter(|other| service.ticket.is_some() && other.ticket == service.ticket);
     let mut others = named.chain(of_ticket).filter(|other| catalog.requires_fencing(other) || !is_author(other));
     others.try_for_each(|other| require_operation(caller, other.name.as_str()))
 }
@@ -65,6 +65,9 @@ fn right_to_define(service: &Service) -> Right {
 }
 
 fn require_operation(caller: &Caller, service: &str) -> Result<(), ApiError> {
+    // The right to operate a service covers its role.
+    let name = ServiceName::or_role(service);
+    let service = name.as_ref().map_or(service, ServiceName::without_role);
     caller.require(Need::Right(format!("operate:{service}").parse().unwrap_or(Right::Operate)))
 }
 

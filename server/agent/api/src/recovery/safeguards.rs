@@ -237,3 +237,13 @@ pub(super) fn loss_timeout_warning(_: &Catalog, after: &Catalog, service: &Servi
         )
     })
 }
+
+/// Returns a warning if a single instance, such as an address, is placed with any replica and not with the promoted one.
+pub(super) fn replica_warning(_: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
+    let with = service.placement.with.as_ref().filter(|_| service.is_single())?;
+    let (name, role) = (&service.name, &after.services.get(with)?.role()?.name);
+    let is_intended = service.placement.apart.contains(role);
+    (!is_intended).then(|| {
+        format!("service {name} runs with any instance of {with}: write with = \"{role}\" to follow the promoted one")
+    })
+}

@@ -193,6 +193,7 @@ fn write_recovery(recovery_update: &RecoveryUpdate) {
             FailureKind::ConfirmedStop => warn!(%slot, "an operator has confirmed the end of a service"),
             FailureKind::Stray => warn!(%slot, "a probe found a service that must not run here"),
             FailureKind::Kill => warn!(%slot, "service did not stop in time, and was killed"),
+            FailureKind::WrongRole => warn!(%slot, "service is promoted without the role, and is demoted"),
             FailureKind::Run => {}
         },
         RecoveryUpdate::Removed(slot) => info!(%slot, "service ended"),

@@ -191,7 +191,8 @@ impl<T: Connections> Driver<T> {
             self.handle(Event::Consensus(rules));
         }
         let now = self.clock.now().at;
-        let slot = |service: &str, index: u32| ServiceName::new(service).ok().map(|service| Slot { service, index });
+        let slot =
+            |service: &str, index: u32| ServiceName::or_role(service).ok().map(|service| Slot { service, index });
         match request {
             Request::StatusAfter(after) => {
                 let current = self.node.recovery_layer().revision();
@@ -204,7 +205,7 @@ impl<T: Connections> Driver<T> {
                 }
             }
             Request::Restart(service) => {
-                self.start_directive(ServiceName::new(&service).ok().map(Directive::Restart), requester)
+                self.start_directive(ServiceName::or_role(&service).ok().map(Directive::Restart), requester)
             }
             Request::Move(from) => {
                 let target = slot(&from.service, from.index).zip(NodeName::new(&from.node).ok());
@@ -214,6 +215,19 @@ impl<T: Connections> Driver<T> {
                 let node = NodeName::new(&from.node).ok();
                 let directive = slot(&from.service, from.index).map(|slot| Directive::RestartInstance(slot, node));
                 self.start_directive(directive, requester);
+            }
+            Request::SwitchOver(bytes) => {
+                self.start_directive(recovery_status::decode_switchover(&bytes).map(Directive::SwitchOver), requester);
+            }
+            Request::PlanSwitchover(bytes) => {
+                let request = recovery_status::decode_switchover(&bytes).ok_or(DirectiveError::Unknown);
+                let plan = request.and_then(|request| self.node.recovery_layer().plan_switchover(&request));
+                let encode = |plan| Some(Kind::Switchover(recovery_status::switchover_to_pb(plan).encode_to_vec()));
+                self.respond(requester, plan.map_or_else(|error| refusal(&error), encode));
+            }
+            Request::Attributes(query) => {
+                let list = recovery_status::attributes_to_pb(self.node.recovery_layer(), &query);
+                self.respond(requester, list.map(Kind::Attributes));
             }
             Request::CheckDevices(_) => self.start_directive(Some(Directive::CheckDevices), requester),
             Request::ShutDown(_) => self.start_directive(Some(Directive::ShutDown), requester),
@@ -349,6 +363,7 @@ fn refusal(error: &DirectiveError) -> Option<Kind> {
         DirectiveError::Obstacle(obstacle) => {
             (R::CannotMove, format!("the instance cannot run on that node: {obstacle}"))
         }
+        DirectiveError::NoSwitchover(reason) => (R::CannotMove, reason.clone()),
         DirectiveError::WouldReturn => {
             (R::CannotMove, "the instance would move back at once: its definition places it on another node".to_owned())
         }

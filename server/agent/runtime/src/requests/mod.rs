@@ -134,7 +134,10 @@ impl TypedRequest for recovery_request::Kind {
     }
 
     fn is_change(&self) -> bool {
-        matches!(self, Self::Restart(_) | Self::Move(_) | Self::RestartInstance(_) | Self::ShutDown(_))
+        matches!(
+            self,
+            Self::Restart(_) | Self::Move(_) | Self::RestartInstance(_) | Self::ShutDown(_) | Self::SwitchOver(_)
+        )
     }
 
     fn time_limit(&self) -> Duration {

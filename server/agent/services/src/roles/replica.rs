@@ -1,0 +1,171 @@
+//! The task that notifies a replica, reads its score, and corrects its role. It does one thing at a time, so the core
+//! gets a score before the end of the notification that has asked for it.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use quorate_agent_definition::{self as definition, roles};
+use quorate_core::{
+    recovery::{Notification, ProcessEventKind},
+    types::NodeName,
+};
+use quorate_processes::{Action, run_action};
+use tokio::{
+    sync::mpsc,
+    time::{Instant, sleep_until},
+};
+use tokio_util::task::AbortOnDropHandle;
+
+use super::notification::NodeLists;
+use crate::unit::Unit;
+
+/// An order for a replica.
+#[derive(Clone, Debug)]
+pub(crate) enum ReplicaOrder {
+    /// The instance has become ready. The core learns that after the first score.
+    Ready,
+    Notify(Notification),
+    /// The instance is promoted, but its node lacks the role.
+    Demote,
+    /// Sets the time between two checks of a program; none suspends them.
+    CheckEvery(Option<Duration>),
+}
+
+/// The handle of a replica's task, which ends with it.
+#[derive(Debug)]
+pub(crate) struct ReplicaTask {
+    /// The core orders one notification at a time, and a demotion for each check, so the queue stays short.
+    orders: mpsc::UnboundedSender<ReplicaOrder>,
+    _task: AbortOnDropHandle<()>,
+}
+
+struct Replica {
+    unit: Unit,
+    node: String,
+    /// Whether the service is a program. Otherwise it is a resource agent.
+    has_commands: bool,
+    /// The reason why the last run of each command has failed.
+    failures: BTreeMap<Action, String>,
+}
+
+impl ReplicaTask {
+    /// Starts the task of an instance whose service has a promoted role.
+    pub(crate) fn start(unit: &Unit, is_ready: bool) -> Option<Self> {
+        unit.service.role()?;
+        let interval = roles::check_interval(&definition::message(&unit.service));
+        let (orders, receiver) = mpsc::unbounded_channel();
+        let (node, has_commands) = (unit.node.clone(), interval.is_some());
+        let replica = Replica { unit: unit.without_key(), node, has_commands, failures: BTreeMap::new() };
+        Some(Self { orders, _task: AbortOnDropHandle::new(tokio::spawn(replica.run(receiver, is_ready))) })
+    }
+
+    pub(crate) fn send(&self, order: ReplicaOrder) {
+        let _ = self.orders.send(order);
+    }
+}
+
+impl Replica {
+    async fn run(mut self, mut orders: mpsc::UnboundedReceiver<ReplicaOrder>, mut is_ready: bool) {
+        let (mut interval, mut checked_at) = (None, Instant::now());
+        loop {
+            let order = tokio::select! {
+                order = orders.recv() => order,
+                () = sleep_until(checked_at + interval.unwrap_or_default()), if is_ready && interval.is_some() => {
+                    self.check().await;
+                    checked_at = Instant::now();
+                    continue;
+                }
+            };
+            match order {
+                None => return,
+                Some(ReplicaOrder::Ready) => {
+                    self.check().await;
+                    is_ready = true;
+                    self.unit.report(ProcessEventKind::Ready).await;
+                }
+                Some(ReplicaOrder::Notify(notification)) => {
+                    self.notify(&notification).await;
+                    self.unit.report(ProcessEventKind::Notified).await;
+                }
+                Some(ReplicaOrder::Demote) => {
+                    if let Err(reason) = self.execute(Action::Correct, BTreeMap::new()).await {
+                        self.unit
+                            .report_unhealthy(format!("it is promoted without the role, and demote failed: {reason}"))
+                            .await;
+                    }
+                }
+                Some(ReplicaOrder::CheckEvery(time)) => interval = time,
+            }
+        }
+    }
+
+    /// Checks the role and the score of a program. A resource agent does both in its `monitor`.
+    async fn check(&mut self) {
+        if self.has_commands {
+            let _ = self.execute(Action::CheckRole, BTreeMap::new()).await;
+            self.report_score().await;
+        }
+    }
+
+    async fn report_score(&mut self) {
+        let output = self.execute(Action::Score, BTreeMap::new()).await.ok();
+        self.unit.report(ProcessEventKind::Score(output.and_then(|text| text.trim().parse().ok()))).await;
+    }
+
+    async fn notify(&mut self, notification: &Notification) {
+        let Notification { is_done, active, promote, demote, promoted } = notification;
+        let holders = if *is_done { promoted | promote } else { promoted.clone() };
+        let holders = (roles::PROMOTED_VARIABLE.to_owned(), Vec::from_iter(names(&holders)).join(" "));
+        if self.has_commands && !is_done {
+            return self.report_score().await;
+        }
+        if self.has_commands {
+            if !promoted.contains(self.node.as_str()) && !promote.contains(self.node.as_str()) {
+                self.follow([holders].into()).await;
+            }
+            return;
+        }
+        let former = promoted | demote;
+        let (active, promoted, promote, demote) = (names(active), names(&former), names(promote), names(demote));
+        // Without any promoted instance, the last one was demoted or lost, perhaps under an earlier primary.
+        let has_demotion = !is_done && (promoted.is_empty() || !demote.is_empty());
+        let lists = NodeLists { active, promoted, promote, demote, ..NodeLists::default() };
+        let steps =
+            [has_demotion.then_some(("post", "demote")), Some((if *is_done { "post" } else { "pre" }, "promote"))];
+        for (kind, operation) in steps.into_iter().flatten() {
+            let mut variables = lists.notification(self.unit.slot.service.as_str(), kind, operation);
+            variables.extend([holders.clone()]);
+            // Pacemaker ignores the result too.
+            let _ = self.execute(Action::Notify, variables).await;
+        }
+    }
+
+    /// Runs the `follow` command of a program. An instance that does not replicate must not count as ready.
+    async fn follow(&mut self, variables: BTreeMap<String, String>) {
+        if let Err(reason) = self.execute(Action::Notify, variables).await {
+            self.unit.report_unhealthy(format!("follow failed: {reason}")).await;
+        }
+    }
+
+    /// Executes an action, and logs a failure unless it is that of the last run.
+    async fn execute(&mut self, action: Action, variables: BTreeMap<String, String>) -> Result<String, String> {
+        let result = run_action(&self.unit.folder, action, variables).await.and_then(|output| match action {
+            Action::Score if output.trim().parse::<i64>().is_err() => Err(format!("{output:?} is no whole number")),
+            _ => Ok(output),
+        });
+        match &result {
+            Ok(_) => drop(self.failures.remove(&action)),
+            Err(why) if self.failures.insert(action, why.clone()).as_ref() == Some(why) => {}
+            Err(why) => {
+                tracing::warn!(instance = %self.unit.slot, ?action, why, "a command of a promoted role has failed")
+            }
+        }
+        result
+    }
+}
+
+fn names(nodes: &BTreeSet<NodeName>) -> BTreeSet<&str> {
+    nodes.iter().map(NodeName::as_str).collect()
+}
