@@ -21,6 +21,7 @@
 
 mod account;
 mod action;
+mod action_client;
 mod atomic_file;
 mod call;
 pub mod call_guard;
@@ -52,7 +53,8 @@ pub mod watchdog;
 mod wire;
 
 pub use account::{traversal_error, user_id};
-pub use action::{Action, ActionCommand, FoundRole, kill_processes, kill_tree, run_action};
+pub use action::{Action, ActionCommand, FoundRole};
+pub use action_client::{kill_processes, kill_tree, run_action};
 pub use atomic_file::write_atomically;
 pub use call::{CallOutput, call};
 pub use end::{EndRecord, StopOutcome, StopReason};

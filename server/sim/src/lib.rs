@@ -19,6 +19,7 @@ pub mod host;
 mod injection;
 pub mod maintenance;
 pub mod network;
+mod repair;
 pub mod replacement;
 pub mod rng;
 mod roles;

@@ -20,8 +20,8 @@ use crate::{
     fault::Fault,
     host::name,
     network::Network,
+    repair::end_faults,
     rng::Rng,
-    run::end_faults,
     world::{World, expect_recovery},
 };
 

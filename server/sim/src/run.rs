@@ -2,7 +2,6 @@
 
 use quorate_core::{types::Duration, wire::Frame};
 
-pub use crate::config::{RunConfig, tune, tune_seats};
 use crate::{
     check::{ChangeReader, CoordinationCoverage, RecoveryCoverage, ViewReader, Violation},
     config::{MERGE_TIMEOUT, tune_eager, tune_short_history},
@@ -14,6 +13,10 @@ use crate::{
     rng::Rng,
     roles, seat_moves, stale_disk, storm,
     world::{World, expect_recovery},
+};
+pub use crate::{
+    config::{RunConfig, tune, tune_seats},
+    repair::end_faults,
 };
 
 /// The random runs of `make check-seeds`: how many seeds, from 1, of each size. Most mutants in
@@ -247,22 +250,6 @@ fn start_agents(world: &mut World, rng: &mut Rng) {
     } else {
         episode::join(world, rng);
     }
-}
-
-/// Ends all faults and starts every agent.
-pub fn end_faults(world: &mut World) {
-    world.disarm(true);
-    world.heal();
-    for host in &mut world.hosts {
-        host.sync_time.1 = Duration::from_millis(3);
-    }
-    // Pauses and departures that are under way end on their own. A paused node leaves after its pause, and a node whose
-    // vote is needed takes longer.
-    world.run_for(Duration::from_secs(7));
-    let departs = |world: &World| world.hosts.iter().any(|host| host.is_departing && host.node.is_some());
-    world.wait_for(Duration::from_secs(30), |world| !departs(world));
-    world.disarm(false);
-    world.start_all();
 }
 
 /// Resumes each reader of coordination changes at a random agent.

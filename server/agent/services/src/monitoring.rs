@@ -27,8 +27,8 @@ use tokio::{
 use super::{
     launch::advised_times,
     reasons::{end_event, stop_failure, was_killed},
-    roles::replica::{ReplicaOrder, ReplicaTask},
-    unit::{Unit, UnitCommand, UnitInputs},
+    roles::replica::ReplicaTask,
+    unit::{ReplicaOrder, Unit, UnitCommand, UnitInputs},
 };
 
 /// Pause before an order is sent again to a busy runner.

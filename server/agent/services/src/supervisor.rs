@@ -27,10 +27,9 @@ use super::{
     keys::{self, ServiceKeys},
     launch::StartInputs,
     record::{Record, folder_name},
-    roles::replica::ReplicaOrder,
     stand_ins::StandIns,
     strays,
-    unit::{Unit, UnitCommand, UnitInputs},
+    unit::{ReplicaOrder, Unit, UnitCommand, UnitInputs},
 };
 
 /// Maximum number of events queued for the core.

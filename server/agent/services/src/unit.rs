@@ -4,7 +4,7 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use quorate_agent_definition::{self as definition, secrets};
 use quorate_core::{
-    recovery::{ProcessEvent, ProcessEventKind},
+    recovery::{Notification, ProcessEvent, ProcessEventKind},
     types::{Slot, service::Service},
 };
 use quorate_processes::{
@@ -18,7 +18,7 @@ use tokio::{
 };
 
 use super::reasons::{EARLIER_RUN_ALIVE, RUNNER_KILLED, end_event, stop_failure, with_hint};
-use crate::{keys::ServiceKeyGuard, roles::replica::ReplicaOrder};
+use crate::keys::ServiceKeyGuard;
 
 /// Timeout for the clean-up of processes that have lost their runner.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -48,6 +48,18 @@ pub(super) enum UnitCommand {
     Define(Arc<Service>),
     /// An order for an instance of a service with a promoted role.
     Replica(ReplicaOrder),
+}
+
+/// An order for a replica.
+#[derive(Clone, Debug)]
+pub(super) enum ReplicaOrder {
+    /// The instance has become ready. The core learns that after the first score.
+    Ready,
+    Notify(Notification),
+    /// The instance is promoted, but its node lacks the role.
+    Demote,
+    /// Sets the time between two checks of a program; none suspends them.
+    CheckEvery(Option<Duration>),
 }
 
 /// One run of an instance.

@@ -21,7 +21,8 @@ use super::{
     thread::thread,
 };
 use crate::{
-    action::{Action, ActionCommand, ActionRequest, ActionResult, FoundRole},
+    action::{Action, ActionCommand, FoundRole},
+    action_client::{ActionRequest, ActionResult},
     event::{Event, Health},
     exit::Exit,
     folder::Folder,

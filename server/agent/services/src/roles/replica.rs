@@ -1,10 +1,7 @@
 //! The task that notifies a replica, reads its score, and corrects its role. It does one thing at a time, so the core
 //! gets a score before the end of the notification that has asked for it.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_agent_definition::{self as definition, roles};
 use quorate_core::{
@@ -19,19 +16,7 @@ use tokio::{
 use tokio_util::task::AbortOnDropHandle;
 
 use super::notification::NodeLists;
-use crate::unit::Unit;
-
-/// An order for a replica.
-#[derive(Clone, Debug)]
-pub(crate) enum ReplicaOrder {
-    /// The instance has become ready. The core learns that after the first score.
-    Ready,
-    Notify(Notification),
-    /// The instance is promoted, but its node lacks the role.
-    Demote,
-    /// Sets the time between two checks of a program; none suspends them.
-    CheckEvery(Option<Duration>),
-}
+use crate::unit::{ReplicaOrder, Unit};
 
 /// The handle of a replica's task, which ends with it.
 #[derive(Debug)]
