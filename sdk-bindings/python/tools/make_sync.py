@@ -40,6 +40,7 @@ REPLACEMENTS = {
             "Name",
             "Quorum",
             "Recovery",
+            "Role",
             "Session",
             "Value",
         )

@@ -56,7 +56,7 @@ if TYPE_CHECKING:
     from quorate.v1.name_pb2_grpc import NameServiceStub
     from quorate.v1.quorum_pb2_grpc import QuorumServiceStub
     from quorate.v1.recovery_pb2_grpc import RecoveryServiceStub
-    from quorate.v1.role_pb2_grpc import RoleServiceAsyncStub
+    from quorate.v1.role_pb2_grpc import RoleServiceStub
     from quorate.v1.session_pb2_grpc import SessionServiceStub
     from quorate.v1.value_pb2_grpc import ValueServiceStub
 
@@ -96,7 +96,7 @@ class Stubs:
         self.names: NameServiceStub = name.NameServiceStub(channel)
         self.quorum: QuorumServiceStub = quorum.QuorumServiceStub(channel)
         self.recovery: RecoveryServiceStub = recovery.RecoveryServiceStub(channel)
-        self.roles: RoleServiceAsyncStub = role.RoleServiceStub(channel)
+        self.roles: RoleServiceStub = role.RoleServiceStub(channel)
         self.sessions: SessionServiceStub = session.SessionServiceStub(channel)
         self.values: ValueServiceStub = value.ValueServiceStub(channel)
 
