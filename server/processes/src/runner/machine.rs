@@ -61,8 +61,8 @@ pub(super) struct Machine {
     pub(super) in_maintenance: bool,
     pub(super) frozen: Option<FreezeState>,
     pub(super) ready: bool,
-    /// Whether the service has reported a failure that no agent has received yet.
-    failure_pending: bool,
+    /// Whether the service has reported a failure.
+    has_reported_failure: bool,
     pub(super) exit: Option<Exit>,
     /// Whether the stop command has something to undo.
     pub(super) needs_undo: bool,
@@ -108,7 +108,7 @@ impl Machine {
             in_maintenance: false,
             frozen: None,
             ready: false,
-            failure_pending: false,
+            has_reported_failure: false,
             exit: None,
             needs_undo: !says_begun,
             monitor_at: None,
@@ -234,7 +234,7 @@ impl Machine {
     fn on_notification(&mut self, notification: Notification) {
         match notification {
             Notification::Unwell => {
-                self.failure_pending = true;
+                self.has_reported_failure = true;
                 return self.report_failure();
             }
             Notification::WatchdogEvery(period) => {
@@ -264,11 +264,11 @@ impl Machine {
         }
     }
 
-    /// A service reports its failure only once, so the report waits for an agent.
-    pub(super) fn report_failure(&mut self) {
-        if let Some(connection) = self.agent.connection.as_ref().filter(|_| self.failure_pending) {
+    /// Reports the service's own failure, which it sends only once. Each agent gets it: the last one may have died unnoticed.
+    pub(super) fn report_failure(&self) {
+        if let Some(connection) = self.agent.connection.as_ref().filter(|_| self.has_reported_failure) {
             let reason = "the service reported a failure (WATCHDOG=trigger)".to_owned();
-            self.failure_pending = !connection.send(&Report::Event(Event::Monitor(Health::Failed(reason))));
+            connection.send(&Report::Event(Event::Monitor(Health::Failed(reason))));
         }
     }
 

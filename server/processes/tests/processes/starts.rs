@@ -209,10 +209,11 @@ async fn failure_reported_without_agent_reaches_next_agent() {
     drop(fixture.start(program).await);
     fs::write(fixture.file("go"), "").unwrap();
     fixture.read_number("said").await;
+    let failure = Event::Monitor(Health::Failed("the service reported a failure (WATCHDOG=trigger)".into()));
+    // This agent dies before it can act.
+    fixture.adopt().await.expect_event(failure.clone()).await;
     let mut service = fixture.adopt().await;
-    service
-        .expect_event(Event::Monitor(Health::Failed("the service reported a failure (WATCHDOG=trigger)".into())))
-        .await;
+    service.expect_event(failure).await;
     service.stop().await;
 }
 
