@@ -273,6 +273,23 @@ test_resource_that_was_moved_by_hand_is_not_restarted_in_place() {
   not test -e "$R/stops"
 }
 
+test_resource_that_was_moved_by_hand_waits_for_the_check_on_its_former_node() {
+  start_cluster
+  apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', monitor_timeout = '2m', placement.preferred = ['n3'] }"
+  q maintenance on --reason test
+  on n3 mv /run/resource /run/slow
+  on n2 touch /run/resource
+  on n2 ln -s "$R/stops" /run/stop.log
+  q maintenance off
+  await is 'any(.instances[]; .node_name == "n2")' service show r
+  # The primary has acted on the result of the probe when it has started another service there.
+  q service apply - --yes <<<"services.later = { $(daemon later), placement.preferred = ['n2'] }"
+  await runs_on later n2
+  on n3 rm /run/slow
+  await runs_on r n2
+  not test -e "$R/stops"
+}
+
 test_start_fails_while_a_later_member_lacks_a_proof() {
   start_cluster
   apply <<<"groups.g = ['db', 'r']

@@ -132,6 +132,9 @@ impl Unit {
                         if let UnitCommand::Maintenance(keep) = order {
                             state.in_maintenance = keep;
                             state.schedule();
+                            if self.service.is_single() && matches!(message.kind, Some(Kind::Ocf(_))) {
+                                self.set_health_pending(&mut state, !keep).await;
+                            }
                         }
                         send_order(&instance, order, state.signal).await;
                     }
@@ -200,7 +203,8 @@ impl Unit {
             }
             Event::Monitor(Health::Good) | Event::Notify(Notification::Watchdog) => {
                 (state.monitor_failures, state.first_ping_deadline, state.has_pinged) = (0, None, true);
-                if state.checks.health.is_none() {
+                // A single instance waits only for the first `monitor` after its maintenance.
+                if state.checks.health.is_none() || self.service.is_single() {
                     self.set_health_pending(state, false).await;
                 }
             }

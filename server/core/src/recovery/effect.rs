@@ -250,7 +250,7 @@ pub enum ProcessEventKind {
     Stuck(String),
     /// The runner has received the last [`ProcessOrder::Keep`]: whether the instance keeps running without its agent.
     KeepAcknowledged(bool),
-    /// Whether the health check has yet to pass for the first time. A rolling change waits for the first pass.
+    /// Whether the health check has yet to pass for the first time, after a start or a maintenance.
     HealthPending(bool),
     /// The score command of a replica has this result; none if it has failed.
     Score(Option<i64>),

@@ -28,6 +28,8 @@ const MAX_RETRY_PAUSE: Duration = Duration::from_secs(30);
 /// Time for which an instance must stay ready before a rolling change continues: at its first attempt, and after a
 /// failure.
 const ROLLOUT_READY_TIME: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(30));
+/// Shortest time after a maintenance for which a resource counts as unchecked. A pending health check extends it.
+const RECHECK_TIME: Duration = Duration::from_secs(2);
 
 /// The state of a ticket whose services do not work: not ready, but with a start timeout that never expires.
 const DEGRADED: State = State::Starting(Instant::from_nanos(u64::MAX));
@@ -210,6 +212,13 @@ impl Unit {
         (self.late, self.failback) = (false, false);
         self.unready_reason.clear();
         self.set_reason("");
+    }
+
+    /// Marks a single resource as unchecked at the end of its maintenance. An operator may have moved it to another node.
+    pub fn leave_maintenance(&mut self, now: Instant) {
+        if self.service.safeguards.probe && self.service.is_single() {
+            (self.safety.is_recent, self.recent_until) = (true, now + RECHECK_TIME);
+        }
     }
 
     /// Returns the failure reason for a start that took too long.

@@ -32,7 +32,7 @@ pub struct UnitSafety {
     pub asks_for_fencing: bool,
     /// Whether a later service of its group has failed to stop.
     pub precedes_failed_stop: bool,
-    /// Whether the instance became ready too recently for a rolling change to continue.
+    /// Whether the instance has become ready, or has left maintenance, too recently to count as healthy.
     pub is_recent: bool,
     /// The last [`Guard::failed_change`] of its orders.
     pub failed_change: u64,

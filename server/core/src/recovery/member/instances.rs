@@ -246,7 +246,7 @@ impl Member {
         let enters_maintenance = unit.keep && !unit.keep_sent && (unit.state == State::Ready || unit.is_degraded());
         let leaves_maintenance = unit.keep_sent && !unit.keep;
         if enters_maintenance || leaves_maintenance {
-            self.toggle_maintenance(slot, out);
+            self.toggle_maintenance(now, slot, out);
         }
         let Some(unit) = self.units.get(slot).filter(|unit| !unit.keep_sent) else { return };
         let (desired, state, exclusive) = (unit.desired, unit.state, unit.service.is_exclusive());
@@ -297,11 +297,14 @@ impl Member {
 
     /// Moves an instance into or out of maintenance. An instance that needs its name to keep running must hold the name
     /// before it comes out.
-    fn toggle_maintenance(&mut self, slot: &Slot, out: Out<'_>) {
+    fn toggle_maintenance(&mut self, now: Instant, slot: &Slot, out: Out<'_>) {
         let Some(unit) = self.units.get_mut(slot).filter(|unit| unit.desired != DesiredState::Hold) else { return };
         let is_named = !unit.service.is_exclusive() || self.claims.token(slot).is_some();
         if unit.keep || is_named || unit.desired == DesiredState::Stop {
             unit.keep_sent = unit.keep;
+            if !unit.keep {
+                unit.leave_maintenance(now);
+            }
             out.push(Effect::Order(ProcessOrder::Keep { slot: slot.clone(), run: unit.run, keep: unit.keep }));
             self.dirty.insert(slot.clone());
         } else {

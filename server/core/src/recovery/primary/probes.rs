@@ -261,13 +261,19 @@ impl Primary {
         self.safety_of(node).is_some_and(|safety| safety.not_installed.contains(name))
     }
 
-    /// Returns whether a stray may yet be adopted with its group. It is ready nowhere, and the place of the group is
-    /// still open: not all members have probed it, or its record of maintenance names the former node.
+    /// Returns whether a stray may yet be adopted with its group. A ready copy rules that out, once it was checked after
+    /// its maintenance. Without such a copy, the place of the group must still be open: not all members have probed it,
+    /// or its record of maintenance names the former node.
     pub(super) fn may_adopt(&self, name: &ServiceName) -> bool {
+        if let Some((unit, node)) = self.units_in(name, &[UnitState::Ready]).next() {
+            return (unit.in_maintenance || unit.safety.is_recent)
+                && !self.catalog.is_maintained(name, node)
+                && self.service_of(&unit.slot).is_some_and(|service| service.is_single());
+        }
         self.first_in_group(name).is_some_and(|first| {
             self.probes.groups.contains_key(first)
                 || self.pending_takeovers().any(|(slot, _)| self.first_in_group(&slot.service) == Some(first))
-        }) && self.ready_node(name).is_none()
+        })
     }
 
     /// Keeps a stray on its node, unless the instance runs elsewhere already. With fencing, its group follows.

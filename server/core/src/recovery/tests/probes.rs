@@ -1,6 +1,6 @@
 //! Tests that a resource found by a probe is adopted or stopped, and never started a second time.
 
-use super::*;
+use super::{services::record_maintenance, *};
 use crate::types::service::Fencing;
 
 /// Defines `fs` and `db`, which follows it, while these copies run. Returns the starts and stops.
@@ -34,6 +34,38 @@ fn second_copy_stops_before_the_adoption() {
 fn group_on_a_drained_node_stops_in_order() {
     let log = define_with_strays(&[("n2", "fs"), ("n2", "db")], Some("n2"));
     assert_eq!(log, ["n2: clean db", "n2: clean fs", "n1: start fs", "n1: start db"]);
+}
+
+/// Returns a cluster after a maintenance of `fs` on n1. A probe has found it on n2, and its check on n1 is under way.
+fn stray_after_maintenance() -> Cluster {
+    let mut fs = service("fs", &[]);
+    (fs.safeguards.probe, fs.placement.preferred) = (true, vec![node("n1")]);
+    let mut cluster = Cluster::with_empty_log(&["n1", "n2"], vec![fs]);
+    cluster.edit(vec![Edit::Maintain(Scope::Cluster, Some(String::new()))]);
+    record_maintenance(&mut cluster);
+    cluster.strays.insert((node("n2"), slot("fs")));
+    cluster.edit(vec![Edit::Maintain(Scope::Cluster, None)]);
+    cluster.report_fact(&node("n1"), &slot("fs"), ProcessEventKind::HealthPending(true));
+    record_maintenance(&mut cluster);
+    cluster.advance(10_000);
+    assert_eq!(cluster.take_log(), ["n1: keep fs", "n1: attend fs"]);
+    cluster
+}
+
+#[test]
+fn resource_that_was_moved_in_maintenance_is_adopted_after_a_slow_check() {
+    let mut cluster = stray_after_maintenance();
+    cluster.report_fact(&node("n1"), &slot("fs"), ProcessEventKind::Unhealthy("it does not run".into()));
+    cluster.advance(1000);
+    assert_eq!(cluster.take_log(), ["n1: stop fs", "n2: start fs"]);
+}
+
+#[test]
+fn second_copy_stops_when_the_first_has_passed_its_check() {
+    let mut cluster = stray_after_maintenance();
+    cluster.report_fact(&node("n1"), &slot("fs"), ProcessEventKind::HealthPending(false));
+    cluster.advance(100);
+    assert_eq!(cluster.take_log(), ["n2: clean fs"]);
 }
 
 /// Returns a cluster in which storage keeps failing on n1, while n2 is in maintenance.

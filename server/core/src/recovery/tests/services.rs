@@ -191,7 +191,7 @@ fn a_task_that_runs_is_not_reported_as_missing() {
 }
 
 /// Records the instances that keep running in maintenance, as the cluster database would.
-fn record_maintenance(cluster: &mut Cluster) {
+pub(super) fn record_maintenance(cluster: &mut Cluster) {
     while let Some(change) = cluster.nodes[&cluster.primary()].next_record() {
         let ChangeKind::Unsupervised { unit, unsupervised: kept, origin } = change else { panic!("{change:?}") };
         Arc::make_mut(&mut cluster.catalog).set_unsupervised(unit, kept, origin);
