@@ -50,6 +50,7 @@ pub fn is_host(text: &str) -> bool {
             && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
     };
     match text.parse::<IpAddr>() {
+        Ok(IpAddr::V6(address)) if address.is_unicast_link_local() => false,
         Ok(address) => !address.is_unspecified() && !address.is_multicast(),
         Err(_) => text.len() <= 253 && text.split('.').all(is_label) && text.contains(char::is_alphabetic),
     }
@@ -195,7 +196,7 @@ fn node_key<'a>(key: &'a Attribute, node: &mut Node, hosts: &mut BTreeSet<&'a st
             node.addresses.insert(link, host.to_owned());
             key.take(format!("network link{link}"));
         }
-        (_, _, Some(0..8)) => key.refuse("this is no address or host name, or it is repeated"),
+        (_, _, Some(0..8)) => key.refuse("this is no address or host name, or it is link-local or repeated"),
         _ => {}
     }
 }

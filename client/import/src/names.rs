@@ -51,6 +51,12 @@ pub fn is_secret(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     let is_path = ["script", "file", "path", "dir"].iter().any(|end| name.ends_with(end));
     let parts = ["passw", "passphrase", "pwd", "secret", "token", "credential", "community"];
-    let ends = ["pass", "apikey", "api_key", "access_key", "auth_key", "hexadecimal_kg"];
+    let ends = ["pass", "cookie", "apikey", "api_key", "access_key", "auth_key", "hexadecimal_kg"];
     !is_path && (parts.iter().any(|part| name.contains(part)) || ends.iter().any(|end| name.ends_with(end)))
+}
+
+/// Returns whether a list of options, such as `user=a,password=b`, has a secret. A path only says where one is.
+pub fn has_secret_option(text: &str) -> bool {
+    let mut options = text.split([' ', ',', ';', '&']).filter_map(|option| option.split_once('='));
+    options.any(|(name, value)| is_secret(name) && !value.starts_with('/'))
 }

@@ -15,7 +15,9 @@ pub fn parse(text: &str) -> Result<Element, Error> {
             let parent = parents.pop().ok_or_else(|| Error::syntax(line, "this } closes no section"))?;
             let section = std::mem::replace(&mut current, parent);
             current.children.push(section);
-        } else if let Some(tag) = text.strip_suffix('{').map(str::trim).filter(|tag| is_key(tag)) {
+        } else if let Some(tag) =
+            text.strip_suffix('{').map(|tag| tag.trim().trim_end_matches(':').trim()).filter(|tag| is_key(tag))
+        {
             if parents.len() >= MAX_DEPTH {
                 return Err(Error::new(line, ErrorKind::TooDeep));
             }

@@ -31,7 +31,11 @@ pub fn parse(text: &str) -> Result<Element, Error> {
             DtdDetected => lines.at(text.find("<!DOCTYPE").unwrap_or(0)),
             _ => lines.at(skipped) - 1 + error.pos().row as usize,
         };
-        Error::syntax(line, format!("invalid XML: {error}"))
+        match error {
+            // The name of the reference may be part of a password.
+            roxmltree::Error::UnknownEntityReference(..) => Error::syntax(line, "invalid XML: write & as &amp;"),
+            _ => Error::syntax(line, format!("invalid XML: {error}")),
+        }
     })?;
     let root = element(document.root_element(), &|offset| lines.at(offset + skipped));
     if root.tag != "configuration" && (root.tag != "cib" || root.all("configuration").next().is_none()) {

@@ -9,6 +9,8 @@ use super::{Converter, Resource};
 use crate::model::{Count, Target};
 use crate::tree::Element;
 
+const ALSO_REQUIRES: &str = "placement.with and requires: the service starts after the other one, and restarts with it";
+
 /// A resource, and whether its promoted role is meant.
 type Side<'r> = (&'r Resource, bool);
 
@@ -74,7 +76,13 @@ impl Converter<'_> {
         let target = self.target(partner, other.1)?;
         if is_together {
             self.cluster.services[service].partners.extend(&other.0.services);
-            self.join(service, target, element)
+            self.join(service, target, element)?;
+            other
+                .0
+                .services
+                .last()
+                .filter(|_| !target.is_role)
+                .map_or(Ok(()), |last| self.require(service, *last, element))
         } else if self.runs_with(service, partner)
             || self.runs_with(partner, service)
             || self.root(service) == self.root(partner) && self.is_on_one_node(self.root(service))
@@ -83,8 +91,21 @@ impl Converter<'_> {
         } else if target.is_role && self.depends_on(partner, service) {
             Err(CYCLE)
         } else {
+            if !target.is_role {
+                element.change("placement.apart: if too few nodes are left, level and name decide which service runs");
+            }
             add(&mut self.cluster.services[service].apart, target)
         }
+    }
+
+    /// Makes a service require its partner, unless it starts first. `with` alone would leave it beside a failed one.
+    fn require(&mut self, service: usize, partner: usize, element: &Element) -> Converted {
+        let target = Target::service(partner);
+        if self.cluster.services[service].requires.contains(&target) || self.depends_on(partner, service) {
+            return Ok(());
+        }
+        element.change(ALSO_REQUIRES);
+        add(&mut self.cluster.services[service].requires, target)
     }
 
     fn join(&mut self, service: usize, target: Target, element: &Element) -> Converted {
@@ -98,7 +119,7 @@ impl Converter<'_> {
             if own_root.service != service {
                 element.change("placement.with of an earlier service, since each service has only one");
             } else if !self.cluster.services[service].requires.contains(&target) {
-                element.change("placement.with, which also starts the service after the other one");
+                element.change(ALSO_REQUIRES);
             }
             return Ok(());
         }

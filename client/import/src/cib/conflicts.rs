@@ -1,4 +1,5 @@
-//! Refuses services that Pacemaker allows but Quorate does not: those that share a systemd unit or storage.
+//! Refuses services that Pacemaker allows but Quorate does not: those that share a systemd unit or storage, or whose
+//! nodes cannot be listed.
 
 use std::collections::BTreeMap;
 
@@ -24,6 +25,9 @@ impl Converter<'_> {
         for (index, service) in
             self.cluster.services.iter().enumerate().filter(|(_, service)| service.inactive.is_none())
         {
+            if service.has_invalid_nodes {
+                conflicts.insert(index, "it and the services that run with it allow no common node, or more than 64");
+            }
             if let Kind::Systemd(unit) = &service.kind
                 && let Some(other) = units.insert(unit, index)
             {

@@ -22,11 +22,12 @@ impl<'a> Converter<'a> {
             tag.change_all("constraints name the tagged resources instead");
             self.aliases.entry(&tag.id).or_default().extend(tag.all("obj_ref").map(|member| member.id.as_str()));
         }
-        // Orders come first, since they decide the direction of placement.with.
+        // Orders come first, since they decide the direction of placement.with. Locations depend on the result.
         let mut constraints: Vec<_> = configuration.section("constraints").collect();
         constraints.sort_by_cached_key(|constraint| match constraint.tag.as_str() {
             "rsc_order" if constraint.peek("first-action") == Some("demote") => 3,
             "rsc_order" => 0,
+            "rsc_location" => 4,
             _ if constraint.peek("score").is_some_and(|score| score.starts_with('-')) => 2,
             _ => 1,
         });

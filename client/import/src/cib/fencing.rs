@@ -103,12 +103,12 @@ impl<'a> Converter<'a> {
     /// Finds the nodes of a device, and their plugs.
     fn read_targets(&self, from: &Primitive, to: &mut Device) -> Result<(), &'static str> {
         let get = |name| from.scope.parameters.get(name);
-        let words = |name, separators: &'static [char]| {
-            get(name).unwrap_or_default().split(separators).filter(|word| !word.is_empty())
-        };
-        let mut targets: BTreeMap<_, _> =
-            words("pcmk_host_list", &[' ', ',', ';', '\t']).map(|host| (host, None)).collect();
-        for entry in words("pcmk_host_map", &[' ', ';', '\t']) {
+        let hosts = get("pcmk_host_list").unwrap_or_default().split([' ', ',', ';', '\t']);
+        let mut targets: BTreeMap<_, _> = hosts.filter(|host| !host.is_empty()).map(|host| (host, None)).collect();
+        // An escaped space belongs to its plug. XML cannot contain the character that stands in for it.
+        let map = get("pcmk_host_map").unwrap_or_default().replace("\\ ", "\0");
+        let entries = Vec::from_iter(map.split([' ', ';', '\t']).map(|entry| entry.replace('\0', " ")));
+        for entry in entries.iter().filter(|entry| !entry.is_empty()) {
             let is_single = |(_, plug): &(&str, &str)| !plug.is_empty() && !plug.contains([',', '\\', '\n', '\r']);
             let (host, plug) =
                 entry.split_once([':', '=']).filter(is_single).ok_or("pcmk_host_map needs one plug for each node")?;

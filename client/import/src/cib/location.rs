@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::constraints::{Converted, is_promoted};
 use super::values::{add_scores, score};
 use super::{Converter, Resource};
-use crate::model::{Count, MAX_LIST_LEN, Node, ranking};
+use crate::model::{Count, MAX_LIST_LEN, Node, Target, ranking};
 use crate::tree::Element;
 
 const RUNTIME_RULE: &str = "a rule can use only the names and the permanent attributes of nodes";
@@ -73,12 +73,17 @@ impl Converter<'_> {
                 } else if is_ban {
                     element.change("placement.only_preferred with the other nodes; add new nodes to that list");
                 }
-                let service = &mut self.cluster.services[index];
-                let totals = if is_role { &mut service.promotion_scores } else { &mut service.scores };
-                for (node, score) in scores {
-                    let total = totals.entry(*node).or_default();
-                    *total = add_scores(*total, *score);
+                // A service that follows a role does not choose its node.
+                if let root @ Target { is_role: true, .. } = self.root(index)
+                    && !is_ban
+                {
+                    element.change(
+                        "promoted.preferred of the role that it follows, which decides only among equal scores",
+                    );
+                    add_all(&mut self.cluster.services[root.service].promotion_scores, scores);
                 }
+                let service = &mut self.cluster.services[index];
+                add_all(if is_role { &mut service.promotion_scores } else { &mut service.scores }, scores);
             }
         }
         Ok(())
@@ -149,29 +154,33 @@ impl Converter<'_> {
         // The first service of a group chooses the node, so it gets the preferences and the bans of all.
         let mut totals: Vec<BTreeMap<usize, i64>> =
             self.cluster.services.iter().map(|service| service.scores.clone()).collect();
+        let mut stickiness = vec![0; totals.len()];
         for (index, service) in self.cluster.services.iter().enumerate() {
             let root = self.root(index);
+            stickiness[root.service] = add_scores(stickiness[root.service], service.stickiness.unwrap_or(0).max(0));
             for (node, score) in service.scores.iter().filter(|_| !root.is_role && root.service != index) {
                 let total = totals[root.service].entry(*node).or_default();
                 *total = if (*total).min(*score) < 0 { -1 } else { (*total).max(*score) };
             }
         }
         let (nodes, is_opt_in) = (self.cluster.nodes.len(), self.properties.is_opt_in);
-        for (service, totals) in self.cluster.services.iter_mut().zip(totals) {
+        for ((service, totals), stickiness) in self.cluster.services.iter_mut().zip(totals).zip(stickiness) {
             let is_allowed = |node: &usize| {
                 totals.get(node).is_none_or(|score| *score >= 0) && (!is_opt_in || service.scores.contains_key(node))
             };
             let mut preferred: Vec<_> = ranking(&totals).into_iter().filter(is_allowed).collect();
-            let best = preferred.first().map_or(0, |node| totals[node]);
+            let [best, second] = [0, 1].map(|rank| preferred.get(rank).map_or(0, |node| totals[node]));
             let allowed: Vec<_> = (0..nodes).filter(is_allowed).collect();
             service.only_preferred = is_opt_in || allowed.len() < nodes;
-            service.failback = service.count == Count::Single
-                && service.with.is_none()
-                && best > service.stickiness.unwrap_or(0).max(0);
+            service.failback =
+                service.count == Count::Single && service.with.is_none() && best > add_scores(second, stickiness);
             if service.only_preferred {
                 preferred.extend(allowed.iter().filter(|node| totals.get(node).is_none_or(|score| *score == 0)));
-                if preferred.is_empty() || preferred.len() > MAX_LIST_LEN {
-                    service.deactivate("its location constraints allow no node, or a list of more than 64");
+                let has_own_node =
+                    (0..nodes).any(|node| service.scores.get(&node).map_or(!is_opt_in, |score| *score >= 0));
+                service.has_invalid_nodes = preferred.is_empty() || preferred.len() > MAX_LIST_LEN;
+                if !has_own_node {
+                    service.deactivate("its location constraints allow no node");
                 }
             } else if service.count == Count::EveryMember {
                 preferred.clear();
@@ -183,6 +192,13 @@ impl Converter<'_> {
             preferred.truncate(MAX_LIST_LEN);
             service.preferred = preferred;
         }
+    }
+}
+
+fn add_all(totals: &mut BTreeMap<usize, i64>, scores: &[(usize, i64)]) {
+    for (node, score) in scores {
+        let total = totals.entry(*node).or_default();
+        *total = add_scores(*total, *score);
     }
 }
 

@@ -53,9 +53,10 @@ impl<'a> Converter<'a> {
         }
     }
 
-    /// Returns the index of the node that has this name in Pacemaker.
+    /// Returns the index of the node that has this name in Pacemaker, which ignores case.
     pub(super) fn node(&self, name: &str) -> Option<usize> {
-        let unlisted = || self.cluster.nodes.iter().position(|node| !name.is_empty() && node.original == name);
+        let unlisted =
+            || self.cluster.nodes.iter().position(|node| !name.is_empty() && node.original.eq_ignore_ascii_case(name));
         self.nodes.get(name).copied().or_else(|| self.spend(self.cluster.nodes.len()).then(unlisted)?)
     }
 

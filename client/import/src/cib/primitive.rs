@@ -2,11 +2,11 @@
 
 use super::pairs::Pairs;
 use super::resources::{CONTAINER_KEYS, Scope};
-use super::values::{INFINITY, Role, boolean, duration, refuse_value, role, score};
+use super::values::{Role, boolean, duration, refuse_value, role, score};
 use super::{Converter, is_listed, refused};
 use crate::corosync::mark_name;
 use crate::model::{Kind, Parameters, Service};
-use crate::names::{is_parameter, is_secret};
+use crate::names::{has_secret_option, is_parameter, is_secret};
 use crate::tree::Element;
 
 /// Agents that work only inside Corosync or Pacemaker.
@@ -137,13 +137,14 @@ pub fn read_parameters(from: &Pairs, to: &mut Parameters) {
     let mut bytes = 0;
     for (name, value, pair) in from.iter() {
         bytes += name.len() + value.len() + 8;
+        let is_secret = is_secret(name) || has_secret_option(value);
         if !is_parameter(name) {
             pair.refuse("the name of a parameter has only letters, digits, - and _");
         } else if value == "lrm://" {
             pair.refuse("cibsecret has the value: name its file in secrets");
-        } else if bytes > MAX_PARAMETER_BYTES || is_secret(name) && to.secret.len() >= MAX_SECRETS {
+        } else if bytes > MAX_PARAMETER_BYTES || is_secret && to.secret.len() >= MAX_SECRETS {
             pair.refuse("the parameters exceed 16 KiB, or 16 secrets");
-        } else if is_secret(name) && !value.is_empty() {
+        } else if is_secret && !value.is_empty() {
             to.secret.insert(name.to_owned(), value.to_owned());
             pair.change("a file in secrets/: copy it to /etc/quorate/secrets on each node");
         } else {
@@ -170,7 +171,7 @@ fn read_meta(name: &str, value: &str, pair: &Element, to: &mut Service) {
         }
         ("resource-stickiness", ..) if score(value).is_some() => {
             to.stickiness = score(value);
-            pair.change("placement.failback if a location score is higher; otherwise the service stays");
+            pair.change("placement.failback if the best location score leads by more; otherwise the service stays");
         }
         ("migration-threshold", ..) => read_threshold(value, pair, to),
         ("failure-timeout", ..) => match duration(value) {
@@ -203,15 +204,16 @@ fn read_meta(name: &str, value: &str, pair: &Element, to: &mut Service) {
 }
 
 fn read_threshold(value: &str, pair: &Element, to: &mut Service) {
-    const MAX_TRIES: i64 = 1000;
-    match score(value).map(|failures| if failures == 0 { INFINITY } else { failures }) {
-        Some(failures @ 1..) => {
-            to.tries = Some((failures - 1).min(MAX_TRIES));
-            pair.take("restart.tries, which is one less");
-            if failures - 1 > MAX_TRIES {
-                pair.change("restart.tries has its maximum of 1,000");
-            }
+    // Pacemaker moves a resource at its first failed start. Here such starts count as tries, with growing pauses.
+    const MAX_FAILURES: i64 = 10;
+    match score(value) {
+        Some(failures @ 1..=MAX_FAILURES) => {
+            to.tries = Some(failures - 1);
+            pair.change(
+                "restart.tries, which is one less; it counts failed starts too, and only within restart.window",
+            );
         }
+        Some(0..) => pair.change("the default of restart.tries, so that a service that cannot start moves soon"),
         _ => refuse_value(pair),
     }
 }

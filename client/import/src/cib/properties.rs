@@ -53,7 +53,7 @@ impl Properties {
             ("fencing-enabled", Some(true), _) => pair.take("fencing = \"required\" in the services"),
             ("fencing-enabled", Some(false), _) => {
                 self.is_fencing_off = true;
-                pair.take("no service sets fencing");
+                pair.change("no service sets fencing; storage gets it by default if you apply fencing.toml");
             }
             ("fencing-action", _, "reboot" | "off" | "poweroff") => {
                 self.fenced_nodes_stay_off = value != "reboot";

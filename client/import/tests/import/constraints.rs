@@ -64,3 +64,48 @@ fn refused_constraint_comments_out_its_subject_and_dependents() {
     }
     assert_eq!(inactive(&constrained("<rsc_location rsc-pattern='.*' node='n1' score='-INFINITY'/>")).len(), 4);
 }
+
+fn location(id: &str, node: &str, score: &str) -> String {
+    format!("<rsc_location rsc='{id}' node='{node}' score='{score}'/>")
+}
+
+#[test]
+fn colocated_service_requires_the_end_of_its_partner() {
+    let resources = format!("{}<group id='g'>{}{}</group>", primitive("a", ""), primitive("b", ""), primitive("c", ""));
+    let import = cluster(&resources, &format!("<constraints>{}</constraints>", with("a", "g")));
+    assert_eq!([key(&import, "a.placement.with"), key(&import, "a.requires")], [r#""b""#, r#"["c"]"#]);
+}
+
+#[test]
+fn anti_colocation_is_reported_as_changed() {
+    let import = constrained("<rsc_colocation rsc='a' with-rsc='b' score='-INFINITY'/>");
+    assert!(text(&import, "report.txt").contains("level and name decide"));
+}
+
+#[test]
+fn failback_needs_a_lead_over_the_stickiness_of_the_group() {
+    let resources = format!("<group id='g'>{}{}</group>", primitive("a", ""), primitive("b", ""));
+    let defaults = format!("<rsc_defaults>{}</rsc_defaults>", set("meta_attributes", "resource-stickiness=100"));
+    for (first, second, expected) in [("200", "0", ""), ("400", "250", ""), ("400", "150", "true")] {
+        let locations = location("g", "n1", first) + &location("g", "n2", second);
+        let import = cluster(&resources, &format!("<constraints>{locations}</constraints>{defaults}"));
+        assert_eq!(key(&import, "a.placement.failback"), expected, "{first} {second}");
+    }
+}
+
+#[test]
+fn case_of_a_node_name_is_ignored() {
+    assert_eq!(key(&constrained(&location("a", "N1", "-INFINITY")), "a.placement.preferred"), r#"["n2", "n3"]"#);
+}
+
+#[test]
+fn group_without_a_common_node_is_refused() {
+    let bans = [("a", "n1"), ("a", "n2"), ("b", "n3")].map(|(id, node)| location(id, node, "-INFINITY")).concat();
+    assert_eq!(refusals(&constrained(&(bans + &with("a", "b")))), ["primitive[b]"]);
+}
+
+#[test]
+fn preference_of_a_follower_goes_to_its_role() {
+    let colocation = "<rsc_colocation rsc='a' with-rsc='m' with-rsc-role='Master' score='INFINITY'/>";
+    assert_eq!(key(&constrained(&(location("a", "n3", "50") + colocation)), "p.promoted.preferred"), r#"["n3"]"#);
+}

@@ -40,3 +40,9 @@ fn device_without_a_distinct_call_for_each_node_is_refused() {
         assert_eq!((refusals(&import), inactive(&import)), (vec!["primitive[a]"], vec!["a"]), "{parameters}");
     }
 }
+
+#[test]
+fn plug_can_have_an_escaped_space() {
+    let import = cluster(&device("a", "pcmk_host_map=n1:VM~1;n2:2").replace('~', "\\ "), "");
+    assert_eq!(value(&import, "fencing.toml", "fencing.a.plugs"), r#"{ n1 = "VM 1", n2 = "2" }"#);
+}

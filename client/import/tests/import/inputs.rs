@@ -68,3 +68,19 @@ fn size_depth_and_expansion_are_limited() {
     let cib = format!("<configuration><resources>{}{users}</resources></configuration>", primitive("a", &large));
     assert_eq!(from_cib(cib).unwrap_err().kind, ErrorKind::TooComplex);
 }
+
+#[test]
+fn name_of_a_section_may_end_with_a_colon() {
+    assert_eq!(refusals(&from_corosync(COROSYNC.replace(" {", ": {")).unwrap()), [""; 0]);
+}
+
+#[test]
+fn link_local_address_is_refused() {
+    assert_eq!(refusals(&from_corosync(COROSYNC.replace("2001:db8::3", "fe80::3")).unwrap()), ["node@ring1_addr"]);
+}
+
+#[test]
+fn error_does_not_quote_a_password() {
+    let error = from_cib(CIB.replace("sesame", "&sesame;")).err().unwrap().to_string();
+    assert!(error.contains("write & as") && !error.contains("sesame"), "{error}");
+}

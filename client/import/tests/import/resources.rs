@@ -82,3 +82,20 @@ fn set_with_the_highest_score_wins() {
     let import = cluster(&(primitive("a", &(scored(1) + &scored(2))) + &primitive("b", &scored(1))), "");
     assert_eq!(["a", "b"].map(|name| key(&import, &format!("{name}.ocf.parameters.x"))), [r#""2""#, r#""1""#]);
 }
+
+#[test]
+fn high_threshold_does_not_delay_the_move_after_failed_starts() {
+    for threshold in ["0", "5000", "INFINITY"] {
+        let import = cluster(&primitive("a", &set("meta_attributes", &format!("migration-threshold={threshold}"))), "");
+        assert_eq!((key(&import, "a.restart.tries"), refusals(&import)), (String::new(), vec![]));
+    }
+}
+
+#[test]
+fn password_among_options_is_a_secret() {
+    let parameters = set("instance_attributes", "options=user=a,password=b erlang_cookie=c more=credentials=/etc/d");
+    assert_eq!(
+        key(&cluster(&primitive("a", &parameters), ""), "a.ocf.parameters"),
+        r#"{ more = "credentials=/etc/d" }"#
+    );
+}
