@@ -11,7 +11,7 @@ use quorate_core::{
     recovery::{Directive, Switchover},
     types::{
         Duration, Features,
-        service::{Count, Placement, Promotion, Restart, RoleRules, Service},
+        service::{Count, Placement, Promotion, Restart, RoleRules, Safeguards, Service},
     },
 };
 
@@ -94,6 +94,7 @@ impl Run {
             (dependent.requires, dependent.stop_timeout) = (vec![role.clone()], SECOND);
         }
         let rules = RoleRules { min_ready: rng.between(1, 2) as u32, has_score_command: rng.chance(0.6) };
+        database.safeguards.is_resource = !rules.has_score_command;
         let count = if rng.chance(0.25) { 2 } else { 1 };
         Self { world, rng, database, rules, count, dependents: dependents.into() }
     }
@@ -108,6 +109,7 @@ impl Run {
             start_timeout: SECOND * 3,
             stop_timeout: SECOND * 3,
             promotion: Promotion::Role(self.rules),
+            safeguards: Safeguards { is_resource: false, ..self.database.safeguards },
             ..self.database.clone()
         };
         let database = Service { promotion: Promotion::Replicas(role.into()), ..self.database.clone() };

@@ -25,8 +25,13 @@ pub async fn run(mut app: App, action: AttributeAction) -> Result<(), Failure> {
         }
         AttributeAction::Delete(key) => {
             let attribute = to_message(key, String::new());
+            let is_same = |other: &v1::Attribute| {
+                (&other.node_name, other.until_reboot) == (&attribute.node_name, attribute.until_reboot)
+            };
+            let exists = app.client.attributes(&attribute.name).await?.attributes.iter().any(is_same);
             let response = app.client.delete_attribute(attribute.clone()).await?;
-            let text = format!("{} is deleted", describe(&attribute));
+            let result = if exists { "is deleted" } else { "was not set; see `quorate attribute list`" };
+            let text = format!("{} {result}", describe(&attribute));
             app.report(&json::AttributeChange::new(&attribute, true, &response), &text)
         }
     }

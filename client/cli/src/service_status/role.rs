@@ -69,20 +69,38 @@ impl<'a> RoleStatus<'a> {
         })
     }
 
+    /// Returns the instances of the role whose replicas are promoted.
+    pub fn holders(&self) -> impl Iterator<Item = &'a v1::ServiceInstance> {
+        self.instances
+            .iter()
+            .copied()
+            .filter(|entry| entry.state() == InstanceState::Ready && !self.lacks_replica(entry))
+    }
+
     /// Returns the nodes whose instances are promoted.
     pub fn promoted_nodes(&self) -> Vec<&'a str> {
-        let ready = self.instances.iter().filter(|entry| entry.state() == InstanceState::Ready);
-        ready.map(|entry| entry.node_name.as_str()).collect()
+        self.holders().map(|entry| entry.node_name.as_str()).collect()
+    }
+
+    /// Returns whether the replica of a role has ended in maintenance, where the role stays.
+    fn lacks_replica(&self, role: &v1::ServiceInstance) -> bool {
+        role.unattended && self.replicas.iter().all(|(replica, _)| replica.node_name != role.node_name)
+    }
+
+    /// Returns whether an instance of a role is promoted, and stays so.
+    fn is_settled(&self, role: &v1::ServiceInstance) -> bool {
+        role.wanted && role.state() == InstanceState::Ready && !self.lacks_replica(role)
     }
 
     /// Returns whether as many instances are promoted as the definition asks for.
     pub fn is_complete(&self) -> bool {
-        self.instances.iter().filter(|entry| is_settled(entry)).count() >= self.wanted
+        self.instances.iter().filter(|entry| self.is_settled(entry)).count() >= self.wanted
     }
 
     /// Returns whether a promotion has failed, or no instance can be promoted.
     pub fn has_problem(&self) -> bool {
-        !self.unplaced.is_empty() || self.instances.iter().any(|entry| entry.wanted && is_failing(entry))
+        !self.unplaced.is_empty()
+            || self.instances.iter().any(|entry| entry.wanted && is_failing(entry) || self.lacks_replica(entry))
     }
 
     /// Adds the reasons why too few instances are promoted.
@@ -104,7 +122,7 @@ impl<'a> RoleStatus<'a> {
             let text = format!("{subject} of {service} can be promoted: {}", describe_obstacles(entry));
             diagnosis.causes.push(cause(Some(entry.instance), None, text));
         }
-        for entry in self.instances.iter().filter(|entry| !is_settled(entry)) {
+        for entry in self.instances.iter().filter(|entry| !self.is_settled(entry)) {
             let text = format!("{service} on {} {}", entry.node_name, describe_activity(entry));
             diagnosis.causes.push(cause(Some(entry.instance), Some(&entry.node_name), text));
             match entry.state() {
@@ -127,15 +145,11 @@ impl<'a> RoleStatus<'a> {
     }
 }
 
-/// Returns whether an instance of a role is promoted, and stays so.
-fn is_settled(instance: &v1::ServiceInstance) -> bool {
-    instance.wanted && instance.state() == InstanceState::Ready
-}
-
 fn describe_activity(instance: &v1::ServiceInstance) -> String {
     let activity = match instance.state() {
         InstanceState::Waiting | InstanceState::Claiming => "waits for its promotion",
         InstanceState::Starting => "is being promoted",
+        InstanceState::Ready if instance.unattended => "keeps the role in maintenance",
         InstanceState::Ready => "is about to be demoted",
         InstanceState::Stopping => "is being demoted",
         InstanceState::Backoff | InstanceState::Failed => "has failed in its promoted role",

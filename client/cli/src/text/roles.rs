@@ -28,9 +28,8 @@ pub fn replicas<'a>(
 
 /// Describes a role on one line: its nodes with their tokens, and all scores.
 pub fn summary(role: &RoleStatus<'_>) -> String {
-    let ready = role.instances.iter().filter(|entry| entry.state() == v1::InstanceState::Ready);
     let nodes: Vec<_> =
-        ready.map(|entry| format!("{} (token {})", entry.node_name, token(entry.token.as_ref()))).collect();
+        role.holders().map(|entry| format!("{} (token {})", entry.node_name, token(entry.token.as_ref()))).collect();
     let nodes = if nodes.is_empty() { "no node".to_owned() } else { nodes.join(", ") };
     let scores: Vec<_> =
         role.replicas.iter().map(|(replica, _)| format!("{} {}", replica.node_name, score(replica))).collect();

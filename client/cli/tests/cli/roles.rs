@@ -157,6 +157,11 @@ async fn attributes_are_listed_set_and_deleted() {
     assert_eq!(text, "master-db of n2 (until reboot) is set\n");
     assert_eq!(json(&endpoints, "attribute delete timeline").await["value"], Value::Null);
     assert_eq!(stderr(&endpoints, "attribute set a 1 --until-reboot").await.0, 2);
-    let changes = ["SetAttribute n2/master-db=-INFINITY true false", "SetAttribute /timeline= false true"];
-    assert_eq!(agent.calls(), [["ListAttributes ", "ListAttributes master-db"], changes].concat());
+    let changes = [
+        "SetAttribute n2/master-db=-INFINITY true false",
+        "ListAttributes timeline",
+        "SetAttribute /timeline= false true",
+    ];
+    assert_eq!(agent.calls(), [&["ListAttributes ", "ListAttributes master-db"], &changes[..]].concat());
+    assert_contains_all(&stdout(&endpoints, "attribute delete master-db --node n1").await, &["was not set"]);
 }

@@ -73,6 +73,11 @@ pub(super) fn is_file_system(agent: &v1::OcfAgent) -> bool {
     matches!(name(&agent.agent), Ok((_, "Filesystem")))
 }
 
+/// Returns whether a resource agent is known to give the highest score to a replica that lacks data.
+pub(super) fn has_unreliable_score(agent: &v1::OcfAgent) -> bool {
+    matches!(name(&agent.agent), Ok((_, "mysql" | "pgsqlms" | "redis")))
+}
+
 /// Returns whether a text can name a parameter.
 pub(crate) fn is_parameter_name(name: &str) -> bool {
     !name.is_empty() && name.bytes().all(|c| c.is_ascii_alphanumeric() || matches!(c, b'_' | b'-'))

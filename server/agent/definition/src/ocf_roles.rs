@@ -11,7 +11,7 @@ use super::{
     context::InstanceContext,
     field_error::{FieldError, duration_or},
     ocf::{self, ActionTimes, DEFAULT_ACTION_TIMEOUT},
-    storage,
+    roles, storage,
 };
 
 /// Subcommand by which this program runs a sequence of actions of a resource agent.
@@ -69,7 +69,9 @@ pub(super) fn commands(
         (Action::Release, "release", demote),
         (Action::Notify, "notify", notify),
     ];
-    Ok((kind, actions.map(|(action, verb, timeout)| (action, ActionCommand { argv: sequence(verb), timeout })).into()))
+    let mut all = roles::command_actions(promoted, times.monitor)?;
+    all.extend(actions.map(|(action, verb, timeout)| (action, ActionCommand { argv: sequence(verb), timeout })));
+    Ok((kind, all))
 }
 
 /// Returns the variables that a definition adds to those of every resource agent.

@@ -123,7 +123,7 @@ pub fn program(from: &v1::Service, context: &InstanceContext, advice: ocf::Actio
         None => return Err(("kind", "is missing".to_owned())),
         Some(Kind::Program(program)) => {
             if let Some(promoted) = &from.promoted {
-                actions = roles::program_actions(promoted, monitor)?;
+                actions = roles::command_actions(promoted, monitor)?;
             }
             (RunKind::Daemon { argv: argv("program.command", &program.command)? }, Some(program))
         }

@@ -68,10 +68,13 @@ fn check(from: &v1::Service, promoted: &v1::Promotion) -> Result<(), FieldError>
         ("promoted.score", is_program && promoted.score.is_empty(), is_needed),
         ("promoted.promote", is_ocf && !promoted.promote.is_empty(), has_action),
         ("promoted.demote", is_ocf && !promoted.demote.is_empty(), has_action),
-        ("promoted.score", is_ocf && !promoted.score.is_empty(), has_action),
         ("promoted.follow", is_ocf && !promoted.follow.is_empty(), has_action),
         ("promoted.is_promoted", is_ocf && !promoted.is_promoted.is_empty(), has_action),
-        ("promoted.interval", is_ocf && promoted.interval.is_some(), "set health.interval for a resource agent"),
+        (
+            "promoted.interval",
+            promoted.score.is_empty() && promoted.interval.is_some(),
+            "it needs `score`; health.interval sets the time between two `monitor` actions",
+        ),
         ("promoted.pre_start", is_program && !promoted.pre_start.is_empty(), "make it part of the command"),
         ("without_quorum", must_stop, "a service with a promoted role must stop, since another node is promoted"),
         (
@@ -140,8 +143,8 @@ pub(super) fn role_commands(context: &InstanceContext, start_timeout: Duration, 
     }
 }
 
-/// Returns the actions of a program with a promoted role. `check_timeout` is its `monitor_timeout`.
-pub(super) fn program_actions(
+/// Returns the actions that a definition gives as commands. `check_timeout` is its `monitor_timeout`.
+pub(super) fn command_actions(
     promoted: &v1::Promotion,
     check_timeout: Option<Duration>,
 ) -> Result<BTreeMap<Action, ActionCommand>, FieldError> {
@@ -159,10 +162,10 @@ pub(super) fn program_actions(
     Ok(given.map(|(action, argv, timeout)| (action, ActionCommand { argv: argv.clone(), timeout })).collect())
 }
 
-/// Returns the time between two runs of a program's commands for its score and its role; none for other services.
+/// Returns the time between two runs of the commands for the score and the role; none without a score command.
 #[must_use]
 pub fn check_interval(from: &v1::Service) -> Option<Duration> {
-    let promoted = from.promoted.as_ref().filter(|_| matches!(from.kind, Some(Kind::Program(_))))?;
+    let promoted = from.promoted.as_ref().filter(|promoted| !promoted.score.is_empty())?;
     duration_or("promoted.interval", promoted.interval.as_ref(), DEFAULT_INTERVAL).ok()
 }
 

@@ -1,8 +1,10 @@
-//! Warnings about keys that are valid, but have no effect in their definition.
+//! Warnings about keys that are valid, but have no effect in their definition, and about keys that it lacks.
 
 use quorate_proto::v1::{self, placement::Count, readiness, service::Kind};
 
-/// Returns a warning for each key without effect.
+use super::ocf;
+
+/// Returns a warning for each key without effect, and for a missing score command.
 #[must_use]
 pub fn warnings(from: &v1::Service) -> Vec<String> {
     let placement = from.placement.clone().unwrap_or_default();
@@ -42,5 +44,12 @@ pub fn warnings(from: &v1::Service) -> Vec<String> {
         ),
     ];
     let unused = keys.into_iter().filter(|(is_unused, ..)| *is_unused);
-    unused.map(|(_, key, condition)| format!("service {}: {key} has no effect {condition}", from.name)).collect()
+    let unused = unused.map(|(_, key, condition)| format!("{key} has no effect {condition}"));
+    unused.chain(missing_score(from)).map(|text| format!("service {}: {text}", from.name)).collect()
+}
+
+fn missing_score(from: &v1::Service) -> Option<String> {
+    let Some(Kind::Ocf(agent)) = &from.kind else { return None };
+    (from.promoted.as_ref()?.score.is_empty() && ocf::has_unreliable_score(agent))
+        .then(|| format!("{} can promote a replica that lacks writes: set promoted.score", agent.agent))
 }

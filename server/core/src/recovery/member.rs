@@ -226,6 +226,7 @@ impl Member {
     /// Handles the start of a transition, in which the members leave the old view.
     pub fn on_transition(&mut self, now: Instant, out: Out<'_>) {
         self.view = None;
+        self.forget_promotions();
         self.suspend_orders(now, out);
     }
 
@@ -257,7 +258,7 @@ impl Member {
         self.void_epoch = self.epoch();
         self.primary = None;
         self.orders.jobs.clear();
-        self.void_roles();
+        self.orders.roles.clear();
         self.safety.results.clear();
         self.stage = Stage::Prepare;
         self.units.values_mut().for_each(|unit| (unit.desired, unit.may_start) = (DesiredState::Hold, false));
@@ -275,6 +276,9 @@ impl Member {
             return;
         }
         if newer {
+            if epoch != self.epoch().next() {
+                self.forget_promotions();
+            }
             if self.primary.is_some() {
                 self.suspend_orders(now, out);
             }

@@ -82,6 +82,8 @@ pub struct PlacementFacts {
     pub in_grace: BTreeSet<(ServiceName, NodeName)>,
     /// Whether quorum ends when the leaving members are gone.
     pub quorum_ends: bool,
+    /// The services of replicas that run on beside their roles after a failed handover, with their nodes.
+    pub retained_replicas: BTreeMap<ServiceName, NodeName>,
     /// For each promoted role, the nodes with a ready replica.
     pub eligibility: BTreeMap<(ServiceName, NodeName), Eligibility>,
 }

@@ -29,6 +29,7 @@ mod failback;
 mod fence_status;
 mod fencing;
 mod forecast;
+mod handover;
 mod immobility;
 mod orders;
 mod outages;
@@ -369,6 +370,7 @@ impl Primary {
         self.update_placement();
         self.update_probes();
         self.rollouts = self.find_rollouts();
+        self.halt_failed_handovers();
         self.failbacks = self.find_failbacks();
         self.misplaced = self.find_misplaced();
         self.admit();

@@ -216,6 +216,11 @@ impl Primary {
             .get(slot)
             .filter(|duty| report.state == UnitState::Claiming && duty.holder.name != *node);
         let reason = match (duty, duty.and_then(|_| claims::path(slot))) {
+            _ if report.state == UnitState::Ready
+                && let Some(reason) = self.handover_wait(slot, node) =>
+            {
+                reason
+            }
             _ if self.rollouts.queued.contains(&(slot.clone(), node.clone())) => {
                 match self.rollouts.halted.get(&slot.service) {
                     Some(failed) if failed.service == slot.service => {
@@ -242,6 +247,9 @@ impl Primary {
                 && let Some(reason) = self.record_obstacle(slot, node) =>
             {
                 reason
+            }
+            _ if report.in_maintenance && self.lacks_replica(slot, node) => {
+                String::from("its instance has ended, and no other one is promoted before `quorate maintenance off`")
             }
             _ if is_unmanaged(&self.catalog, report, node) => {
                 alloc::format!("{}; it stays as it is until `quorate maintenance off`", report.reason)

@@ -34,6 +34,7 @@ use crate::{
 mod failures;
 mod forecasts;
 mod probes;
+mod roles;
 mod seats;
 mod services;
 mod tickets;
@@ -60,6 +61,8 @@ struct Cluster {
     slow_stops: BTreeSet<String>,
     /// The resources that probes find.
     strays: BTreeSet<(NodeName, Slot)>,
+    /// The replicas whose notification is under way.
+    notifications: Vec<(NodeName, Slot)>,
     /// The nodes that receive messages, but whose own messages are lost.
     muted: BTreeSet<NodeName>,
     log: Vec<String>,
@@ -323,9 +326,12 @@ impl Cluster {
             }
             ProcessOrder::Dependents { .. }
             | ProcessOrder::StopTimeout { .. }
-            | ProcessOrder::Notify { .. }
-            | ProcessOrder::Demote { .. }
             | ProcessOrder::RequireFencing { .. } => {}
+            ProcessOrder::Demote { .. } => self.log.push(alloc::format!("{host}: demote")),
+            ProcessOrder::Notify { slot, notification, .. } => {
+                self.log.extend(notification.is_done.then(|| alloc::format!("{host}: follow")));
+                self.notifications.push((host.clone(), slot));
+            }
             ProcessOrder::Freeze { slot, .. } => self.log.push(alloc::format!("{host}: freeze {slot}")),
             ProcessOrder::Thaw { slot, .. } => self.log.push(alloc::format!("{host}: thaw {slot}")),
             ProcessOrder::Signal { slot, .. } => self.log.push(alloc::format!("{host}: signal {slot}")),

@@ -145,6 +145,14 @@ pub struct Slot {
     pub index: u32,
 }
 
+impl Slot {
+    /// Returns the range of all slots of a service.
+    #[must_use]
+    pub fn all_of(service: &ServiceName) -> core::ops::Range<Self> {
+        Self { service: service.clone(), index: 0 }..Self { service: service.clone(), index: u32::MAX }
+    }
+}
+
 impl fmt::Display for Slot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.index {

@@ -32,7 +32,7 @@ use crate::{
 
 /// Maximum number of bytes that are read of a score.
 const MAX_OUTPUT_BYTES: u64 = 256;
-/// Shortest pause after a monitor command before the exit of a daemon causes the next one.
+/// Shortest pause before a monitor command: after a step of a promotion, and after the last one if a daemon exits.
 const MIN_MONITOR_PAUSE: Duration = Duration::from_secs(1);
 
 /// The actions of an instance, and its role.
@@ -222,6 +222,10 @@ impl Machine {
             (Action::Promote, Ok(_)) => self.actions.role = ExpectedRole::Promoted,
             (Action::Demote | Action::Release, Ok(_)) => self.actions.role = ExpectedRole::Unpromoted,
             _ => {}
+        }
+        // The next action of a promotion follows at once, and must not wait for a monitor command.
+        if matches!(client.request.action, Action::Promote | Action::Notify) && result.is_ok() {
+            self.monitor_at = self.monitor_at.map(|due| due.max(Moment::now().after(MIN_MONITOR_PAUSE)));
         }
         client.respond(&result);
     }

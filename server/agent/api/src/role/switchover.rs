@@ -29,7 +29,7 @@ pub(super) async fn switch_over(caller: &Caller, request: SwitchOverRequest) -> 
     if !caller.database().await?.rules.features.contains(quorate_core::types::Features::ROLES) {
         return Err(ApiError::ServiceNotFound { name: service.role().to_string() });
     }
-    let plan = ask(caller, &request, RecoveryRequest::PlanSwitchover).await?;
+    let plan = ask(caller, &service, &request, RecoveryRequest::PlanSwitchover).await?;
     let RecoveryResponse::Switchover(bytes) = plan else {
         return Err(ApiError::Internal("unexpected response to SwitchOver"));
     };
@@ -37,7 +37,7 @@ pub(super) async fn switch_over(caller: &Caller, request: SwitchOverRequest) -> 
         SwitchOverResponse::decode(&*bytes).map_err(|_| ApiError::Internal("unreadable plan of a switchover"))?;
     if !request.dry_run && plan.from_node != plan.to_node {
         let request = SwitchOverRequest { from_node: plan.from_node.clone(), to_node: plan.to_node.clone(), ..request };
-        ask(caller, &request, RecoveryRequest::SwitchOver).await?;
+        ask(caller, &service, &request, RecoveryRequest::SwitchOver).await?;
         let kind = if request.force { "forced switchover" } else { "switchover" };
         caller.audit(format!("{kind} of {} to {} requested", service.without_role(), plan.to_node));
     }
@@ -46,15 +46,14 @@ pub(super) async fn switch_over(caller: &Caller, request: SwitchOverRequest) -> 
 
 async fn ask(
     caller: &Caller,
+    service: &ServiceName,
     request: &SwitchOverRequest,
     wrap: fn(Vec<u8>) -> RecoveryRequest,
 ) -> Result<RecoveryResponse, ApiError> {
     match caller.request_leader(wrap(request.encode_to_vec())).await? {
         RecoveryResponse::Refused(refusal) => Err(match refusal.kind() {
             RecoveryRefusalKind::CannotMove | RecoveryRefusalKind::UnknownNode => ApiError::CannotMove(refusal.text),
-            _ => ApiError::ServiceNotFound {
-                name: format!("{}:promoted", request.service.trim_end_matches(":promoted")),
-            },
+            _ => ApiError::ServiceNotFound { name: service.role().to_string() },
         }),
         response => Ok(response),
     }

@@ -368,7 +368,11 @@ fn refusal(error: &DirectiveError) -> Option<Kind> {
             (R::CannotMove, "the instance would move back at once: its definition places it on another node".to_owned())
         }
         DirectiveError::Follows(first) => {
-            (R::CannotMove, format!("the instance runs with its group: move {first}, and the other members follow"))
+            let action = match first.is_role() {
+                true => format!("run `quorate service switchover {}`", first.without_role()),
+                false => format!("move {first}"),
+            };
+            (R::CannotMove, format!("the instance runs with its group: {action}, and the other members follow"))
         }
     };
     Some(Kind::Refused(pb::RecoveryRefusal { kind: kind.into(), text }))

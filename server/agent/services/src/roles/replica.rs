@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_agent_definition::{self as definition, roles};
+use quorate_agent_definition::roles;
 use quorate_core::{
     recovery::{Notification, ProcessEventKind},
     types::NodeName,
@@ -28,9 +28,7 @@ pub(crate) struct ReplicaTask {
 
 struct Replica {
     unit: Unit,
-    node: String,
-    /// Whether the service is a program. Otherwise it is a resource agent.
-    has_commands: bool,
+    has_score_command: bool,
     /// The reason why the last run of each command has failed.
     failures: BTreeMap<Action, String>,
 }
@@ -38,11 +36,9 @@ struct Replica {
 impl ReplicaTask {
     /// Starts the task of an instance whose service has a promoted role.
     pub(crate) fn start(unit: &Unit, is_ready: bool) -> Option<Self> {
-        unit.service.role()?;
-        let interval = roles::check_interval(&definition::message(&unit.service));
+        let has_score_command = unit.service.role()?.as_role()?.1.has_score_command;
         let (orders, receiver) = mpsc::unbounded_channel();
-        let (node, has_commands) = (unit.node.clone(), interval.is_some());
-        let replica = Replica { unit: unit.without_key(), node, has_commands, failures: BTreeMap::new() };
+        let replica = Replica { unit: unit.without_key(), has_score_command, failures: BTreeMap::new() };
         Some(Self { orders, _task: AbortOnDropHandle::new(tokio::spawn(replica.run(receiver, is_ready))) })
     }
 
@@ -86,32 +82,39 @@ impl Replica {
         }
     }
 
-    /// Checks the role and the score of a program. A resource agent does both in its `monitor`.
+    /// Checks the role and the score. A resource agent reports its role in its `monitor`.
     async fn check(&mut self) {
-        if self.has_commands {
+        if !self.unit.service.safeguards.is_resource {
             let _ = self.execute(Action::CheckRole, BTreeMap::new()).await;
-            self.report_score().await;
         }
+        self.report_score().await;
     }
 
     async fn report_score(&mut self) {
+        if !self.has_score_command {
+            return;
+        }
         let output = self.execute(Action::Score, BTreeMap::new()).await.ok();
         self.unit.report(ProcessEventKind::Score(output.and_then(|text| text.trim().parse().ok()))).await;
     }
 
     async fn notify(&mut self, notification: &Notification) {
-        let Notification { is_done, active, promote, demote, promoted } = notification;
+        let Notification { is_done, promote, promoted, .. } = notification;
         let holders = if *is_done { promoted | promote } else { promoted.clone() };
-        let holders = (roles::PROMOTED_VARIABLE.to_owned(), Vec::from_iter(names(&holders)).join(" "));
-        if self.has_commands && !is_done {
-            return self.report_score().await;
+        let variable = (roles::PROMOTED_VARIABLE.to_owned(), Vec::from_iter(names(&holders)).join(" "));
+        if self.unit.service.safeguards.is_resource {
+            self.notify_resource_agent(notification, variable).await;
+        } else if *is_done && !holders.contains(self.unit.node.as_str()) {
+            self.follow([variable].into()).await;
         }
-        if self.has_commands {
-            if !promoted.contains(self.node.as_str()) && !promote.contains(self.node.as_str()) {
-                self.follow([holders].into()).await;
-            }
-            return;
+        if !is_done {
+            self.report_score().await;
         }
+    }
+
+    /// Runs the `notify` actions. `holders` is the variable with the promoted nodes.
+    async fn notify_resource_agent(&mut self, notification: &Notification, holders: (String, String)) {
+        let Notification { is_done, active, promote, demote, promoted } = notification;
         let former = promoted | demote;
         let (active, promoted, promote, demote) = (names(active), names(&former), names(promote), names(demote));
         // Without any promoted instance, the last one was demoted or lost, perhaps under an earlier primary.

@@ -147,7 +147,12 @@ impl Resource {
         match self.monitor().await {
             Status::Stopped | Status::Unpromoted => SUCCESS,
             Status::Failed | Status::FailedPromoted | Status::Unknown if !self.is_strict() => SUCCESS,
-            _ => self.demote(false).await,
+            _ if self.demote(false).await == SUCCESS => SUCCESS,
+            // The instance must restart anyway, and a stopped resource is not promoted.
+            _ => match (self.call("stop", BTreeMap::new()).await, self.monitor().await) {
+                (Some(SUCCESS), Status::Stopped) => SUCCESS,
+                _ => FAILURE,
+            },
         }
     }
 

@@ -197,6 +197,10 @@ impl Member {
         if let Some(unit) = self.units.get(&slot).filter(has_failed) {
             out.push(Effect::Publish(RecoveryUpdate::Failure(FailureKind::Run, unit.report(&slot, None))));
         }
+        // Each promotion gets a new token, also on the same node (P2).
+        if was_live && slot.service.is_role() && self.units.get(&slot).is_some_and(|unit| !unit.is_live()) {
+            self.claims.release(&slot, out);
+        }
         if needs_probe {
             self.probe_again(&slot.service, out);
         }

@@ -24,8 +24,7 @@ use crate::{
 
 impl Member {
     fn units_of<'a>(&'a self, service: &ServiceName) -> impl Iterator<Item = (&'a Slot, &'a Unit)> + use<'a> {
-        let slot = |index| Slot { service: service.clone(), index };
-        self.units.range(slot(0)..slot(u32::MAX))
+        self.units.range(Slot::all_of(service))
     }
 
     fn live_unit(&self, service: &ServiceName) -> Option<(&Slot, &Unit)> {
@@ -86,9 +85,13 @@ impl Member {
 
     fn on_wrong_role(&mut self, now: Instant, slot: &Slot, observed: ObservedRole, out: Out<'_>) {
         let role = self.live_unit(&slot.service.role()).map(|(slot, unit)| (slot.clone(), unit.state));
-        let Some(unit) = self.units.get(slot) else { return };
+        let Some(unit) = self.units.get_mut(slot) else { return };
         match (observed, role) {
             (ObservedRole::Promoted, None) => {
+                // A demoted program replicates from nobody, until it is told of the promoted nodes again.
+                if is_program(&unit.service) {
+                    unit.replica.follows = Some(BTreeSet::new());
+                }
                 out.push(Effect::Order(ProcessOrder::Demote { slot: slot.clone(), run: unit.run }));
                 out.push(Effect::Publish(RecoveryUpdate::Failure(FailureKind::WrongRole, unit.report(slot, None))));
             }
@@ -102,9 +105,8 @@ impl Member {
         }
     }
 
-    /// Cancels the elections. Another replica may be promoted before the next orders, so a former role proves nothing.
-    pub(super) fn void_roles(&mut self) {
-        self.orders.roles.clear();
+    /// Forgets which replicas were promoted last. Another one may be promoted under a grant that this node misses.
+    pub(super) fn forget_promotions(&mut self) {
         self.units.values_mut().for_each(|unit| unit.replica.was_promoted = false);
     }
 
@@ -182,7 +184,7 @@ impl Member {
 
 /// Returns whether the replicas of a service are programs with commands. Otherwise they are resource agents.
 fn is_program(replicas: &Service) -> bool {
-    replicas.role().and_then(|role| role.as_role()).is_some_and(|(_, rules)| rules.has_score_command)
+    !replicas.safeguards.is_resource
 }
 
 /// Returns the notification that a replica needs next, and notes it. Resource agents reset their replication after a

@@ -5,7 +5,7 @@ use core::fmt;
 
 use super::{PlacementHost, Placer, of_service};
 use crate::types::{
-    Network, Reach, ServiceName, Slot,
+    Network, NodeName, Reach, ServiceName, Slot,
     service::{Service, Units, WithoutQuorum},
 };
 
@@ -54,6 +54,8 @@ pub enum Obstacle {
     NoReplica,
     /// The replica on the node has no score.
     NoScore,
+    /// The instance on this node was started before its service had a role.
+    OutdatedInstance(NodeName),
     /// The replica on the node has this negative score.
     NegativeScore(i64),
     /// A promotion needs more ready replicas.
@@ -104,6 +106,7 @@ impl fmt::Display for Obstacle {
             Self::Unlisted => f.write_str("not among the nodes of the service"),
             Self::Site(reason) => f.write_str(reason),
             Self::NoReplica => f.write_str("its instance there is not ready"),
+            Self::OutdatedInstance(node) => write!(f, "the instance on {node} has yet to restart as a replica"),
             Self::NoScore => f.write_str("its instance there has no score"),
             Self::NegativeScore(score) => write!(f, "its instance there has the negative score {score}"),
             Self::TooFewReplicas { ready, needed } => {
@@ -153,7 +156,9 @@ impl Placer<'_> {
         if self.is_placed_on(&service.name, host) {
             return Some(Obstacle::Occupied);
         }
-        if let Some(with) = placement.with.as_ref().filter(|with| !self.is_placed_on(with, host)) {
+        let is_retained = |with| service.name.is_role() && self.facts.retained_replicas.get(with) == Some(&host.name);
+        if let Some(with) = placement.with.as_ref().filter(|with| !self.is_placed_on(with, host) && !is_retained(*with))
+        {
             return Some(Obstacle::MissingColocated(with.clone()));
         }
         if service.name.is_role() {

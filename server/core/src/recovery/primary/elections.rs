@@ -53,10 +53,14 @@ impl Primary {
             if let Some(switchover) = switchover.filter(|moving| moving.to == election.order.candidate) {
                 switchover.is_tried |= is_used || has_missed;
             }
+            if has_missed {
+                self.fail_handover(&election.slot.service);
+            }
             if is_valid {
                 self.roles.elections.insert(replicas, election);
             }
         }
+        self.end_failed_handovers();
         self.end_switchovers();
     }
 
@@ -76,7 +80,15 @@ impl Primary {
         let is_holder =
             |node: &NodeName| of_service(&self.placement.units, &election.slot.service).any(|(_, at)| at == node);
         let mut others = election.active.iter().filter(|node| !is_holder(node));
-        rules.has_score_command && !is_forced && others.any(|node| self.score(replicas, rules, node) > own)
+        // A holder that has crashed, or was killed for a failed demotion, may return with its data.
+        let may_return = |(node, score): &(NodeName, i64)| {
+            Some(*score) > own
+                && !election.active.contains(node)
+                && of_service(&self.placement.units, replicas).any(|(_, at)| at == node)
+        };
+        let has_better = others.any(|node| self.score(replicas, rules, node) > own)
+            || self.roles.last_holders.get(&election.slot.service).is_some_and(may_return);
+        rules.has_score_command && !is_forced && has_better
     }
 
     /// Begins and decides elections, and notes what dependents wait for. `ending` has the instances that must stop.
@@ -93,9 +105,15 @@ impl Primary {
             self.all_roles().map(|(role, replicas, rules)| (role.name.clone(), replicas.clone(), rules)).collect();
         let mut promotions = core::mem::take(&mut self.roles.promotions);
         self.roles.unannounced.clear();
+        self.roles.last_holders.retain(|role, _| self.catalog.services.contains_key(role));
         for (role, replicas, rules) in roles {
             self.update_election(now, &role, &replicas);
             let promoted = self.promoted_nodes(&role);
+            if let Some(node) = promoted.first()
+                && let Some(score) = self.score(&replicas, rules, node)
+            {
+                self.roles.last_holders.insert(role.clone(), (node.clone(), score));
+            }
             let known = promotions.remove(&role).filter(|(nodes, _)| *nodes == promoted);
             let until = known.map_or(now + MAX_NOTIFY_WAIT, |(_, until)| until);
             if now < until && !self.is_announced(&replicas, &promoted) {

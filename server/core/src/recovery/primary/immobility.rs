@@ -37,9 +37,8 @@ impl Primary {
 
     /// Returns a node on which an instance of a service is ready.
     pub(super) fn ready_node(&self, name: &ServiceName) -> Option<&NodeName> {
-        let slot = |index| Slot { service: name.clone(), index };
         self.members.iter().find_map(|(node, member)| {
-            member.units.range(slot(0)..slot(u32::MAX)).any(|(_, unit)| unit.state == UnitState::Ready).then_some(node)
+            member.units.range(Slot::all_of(name)).any(|(_, unit)| unit.state == UnitState::Ready).then_some(node)
         })
     }
 

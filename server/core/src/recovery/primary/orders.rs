@@ -79,7 +79,7 @@ impl Primary {
             let keeps_running = self.catalog.is_maintained(&unit.slot.service, node)
                 || awaits_adoption
                 || is_wanted
-                    && !self.restarts.contains(&unit_at)
+                    && (!self.restarts.contains(&unit_at) || self.is_retained(&unit_at))
                     && !self.catalog.is_finished(&unit.slot, node)
                     && required.all(is_satisfied);
             if !keeps_running {

@@ -7,7 +7,7 @@
 //!                                                   +--another is better, or the promotion fails
 //! ```
 //!
-//! `elections` has the steps from the claim on, and `switchover` moves a working role.
+//! `elections` has the steps from the claim on, `switchover` moves a working role, and `handover` brings it back.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -15,7 +15,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{Primary, elections::RunningElection, switchover::RunningSwitchover};
+use super::{Primary, elections::RunningElection, handover::FailedHandover, switchover::RunningSwitchover};
 use crate::{
     database::attributes::{Attribute, AttributeKey},
     recovery::{
@@ -37,6 +37,10 @@ pub(super) struct Roles {
     /// Number of elections in this grant.
     pub(super) election_count: u64,
     pub(super) switchovers: BTreeMap<Slot, RunningSwitchover>,
+    /// The last promoted node of each role, with its last score.
+    pub(super) last_holders: BTreeMap<ServiceName, (NodeName, i64)>,
+    /// The failed handover of each role.
+    pub(super) failed_handovers: BTreeMap<ServiceName, FailedHandover>,
     /// The roles that have moved for their followers, each with the time before which it does not do so again.
     pub(super) pauses: BTreeMap<Slot, Instant>,
     /// The promoted nodes of each role, and the time until which its dependents wait for notifications.
@@ -71,15 +75,20 @@ impl Primary {
         self.safety_of(node)?.replicas.get(service)
     }
 
+    /// Returns whether an instance is a role whose replica has ended.
+    pub(in crate::recovery) fn lacks_replica(&self, slot: &Slot, node: &NodeName) -> bool {
+        let role = self.service_of(slot).and_then(|role| role.as_role());
+        role.is_some_and(|(replicas, _)| self.replica(replicas, node).is_none())
+    }
+
     /// Returns the instances of a service in one of these states.
     pub(super) fn units_in<'a>(
         &'a self,
         service: &'a ServiceName,
         states: &'a [UnitState],
     ) -> impl Iterator<Item = (&'a UnitReport, &'a NodeName)> {
-        let slot = move |index| Slot { service: service.clone(), index };
         let of_members = self.members.iter().flat_map(move |(node, member)| {
-            member.units.range(slot(0)..slot(u32::MAX)).map(move |(_, unit)| (unit, node))
+            member.units.range(Slot::all_of(service)).map(move |(_, unit)| (unit, node))
         });
         of_members.filter(|(unit, _)| states.contains(&unit.state))
     }
@@ -130,6 +139,7 @@ impl Primary {
     /// Adds the switchovers, and the eligibility of each replica.
     pub(super) fn add_role_facts(&self, facts: &mut PlacementFacts) {
         facts.moves.extend(self.roles.switchovers.iter().map(|(slot, moving)| (slot.clone(), moving.to.clone())));
+        self.add_handover_facts(facts);
         for (role, replicas, rules) in self.all_roles() {
             let eligibility = self.eligibility(&role.name, replicas, rules).into_iter();
             facts.eligibility.extend(eligibility.map(|(node, fitness)| ((role.name.clone(), node), fitness)));
@@ -143,11 +153,11 @@ impl Primary {
         rules: RoleRules,
     ) -> BTreeMap<NodeName, Eligibility> {
         let score = |node: &NodeName| self.score(replicas, rules, node);
-        if self.roles.assumes_replicas && self.active_nodes(replicas).is_empty() && !self.is_live(role) {
+        let active = self.active_nodes(replicas);
+        if self.roles.assumes_replicas && active.is_empty() && !self.is_live(role) {
             return self.members.keys().map(|node| (node.clone(), Eligibility::Score(0))).collect();
         }
         // A score command that fails says nothing about the data of its replica.
-        let active = self.active_nodes(replicas);
         let ready = active.iter().filter(|node| !rules.has_score_command || score(node).is_some()).count();
         let is_forced = |node: &NodeName| {
             let mut switchovers = self.roles.switchovers.iter();
@@ -155,12 +165,16 @@ impl Primary {
         };
         // A replica that was promoted last has all data by itself.
         let has_enough = ready >= rules.min_ready as usize || !self.former_holders(replicas).is_empty();
+        // An instance from before the service had a role may accept writes, and has no score.
+        let mut live = self.units_in(replicas, &[UnitState::Starting, UnitState::Ready, UnitState::Stopping]);
+        let outdated = live.find(|(unit, node)| unit.version != 0 && self.replica(replicas, node).is_none());
         let mut all = BTreeMap::new();
         let is_staying = |(unit, node): &(&UnitReport, &NodeName)| {
             active.contains(*node) && !self.roles.ending.contains(&(unit.slot.clone(), (*node).clone()))
         };
         for (_, node) in self.units_in(replicas, &[UnitState::Ready]).filter(is_staying) {
             let fitness = match score(node) {
+                _ if let Some((_, other)) = outdated => Eligibility::Barred(Obstacle::OutdatedInstance(other.clone())),
                 None => Eligibility::Barred(Obstacle::NoScore),
                 Some(score @ ..0) => Eligibility::Barred(Obstacle::NegativeScore(score)),
                 Some(score) if has_enough || is_forced(node) => Eligibility::Score(score),

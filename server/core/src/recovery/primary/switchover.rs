@@ -8,7 +8,7 @@ use super::{Outbox, Primary, forecast::placement_diff};
 use crate::{
     recovery::{
         directive::{DirectiveError, Switchover},
-        placement::{Eligibility, Obstacle, PlacementFacts, of_service, place},
+        placement::{Eligibility, PlacementFacts, of_service, place},
         status::PlannedChange,
     },
     types::{
@@ -61,6 +61,7 @@ impl Primary {
         if self.unit(&slot, &to).is_some_and(|unit| unit.state == UnitState::Failed) {
             self.restarts.insert((slot.clone(), to.clone()));
         }
+        self.roles.failed_handovers.remove(&slot.service);
         self.roles.switchovers.insert(slot, RunningSwitchover { to, is_forced, is_tried: false });
     }
 
@@ -111,6 +112,10 @@ impl Primary {
         if self.roles.switchovers.get(&slot).is_some_and(|moving| Some(&moving.to) != request.to.as_ref()) {
             return Err(refusal("another switchover is under way"));
         }
+        let stuck = self.units_in(replicas, &[UnitState::Stopping]).find(|(unit, _)| unit.safety.is_stuck);
+        if let Some((_, node)) = stuck.filter(|_| !request.is_forced) {
+            return Err(refusal(format!("the instance on {node} fails to stop, and may accept writes")));
+        }
         let targets = request.to.clone().map_or_else(|| self.best_targets(&role, replicas, rules), |to| [to].into());
         let mut first_error = None;
         for to in targets {
@@ -119,7 +124,7 @@ impl Primary {
                     let warnings = self.switchover_warnings(replicas, rules, &to, request.is_forced, &changes);
                     return Ok(SwitchoverPlan { slot, from, to, changes, warnings });
                 }
-                Err(obstacle) => drop(first_error.get_or_insert(format!("{to} cannot be promoted: {obstacle}"))),
+                Err(reason) => drop(first_error.get_or_insert(reason)),
             }
         }
         Err(refusal(first_error.unwrap_or_else(|| "no other instance is ready".into())))
@@ -135,7 +140,7 @@ impl Primary {
         nodes
     }
 
-    fn forecast_switchover(&self, slot: &Slot, to: &NodeName, is_forced: bool) -> Result<Vec<PlannedChange>, Obstacle> {
+    fn forecast_switchover(&self, slot: &Slot, to: &NodeName, is_forced: bool) -> Result<Vec<PlannedChange>, String> {
         let mut simulated = self.clone();
         simulated.begin_switchover(slot.clone(), to.clone(), is_forced);
         simulated.update_placement();
@@ -150,7 +155,11 @@ impl Primary {
         let placement = place(&self.catalog, &self.levels, &facts);
         let obstacles = placement.unplaced.get(slot).map(AsRef::as_ref).unwrap_or_default();
         let found = obstacles.iter().find(|(node, _)| node == to).or(obstacles.first());
-        Err(found.map_or(Obstacle::Maintenance, |(_, obstacle)| obstacle.clone()))
+        Err(match found {
+            Some((node, obstacle)) if node == to => format!("{to} cannot be promoted: {obstacle}"),
+            Some((node, obstacle)) => format!("{slot} cannot leave {node}: {obstacle}"),
+            None => format!("{slot} cannot move while it, its node or a service beside it is in maintenance"),
+        })
     }
 
     fn switchover_warnings(

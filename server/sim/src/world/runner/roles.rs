@@ -47,8 +47,8 @@ pub struct RoleModel {
     pub excused_until: Time,
     /// Number of promotions and demotions that have begun.
     pub changes: u64,
-    /// The last token of each instance of the role, and its host.
-    tokens: BTreeMap<Slot, (Token, usize)>,
+    /// The last token of each instance of the role.
+    tokens: BTreeMap<Slot, Token>,
 }
 
 /// The database on one host.

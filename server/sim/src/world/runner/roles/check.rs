@@ -35,8 +35,8 @@ impl World {
         if !slot.service.is_role() {
             return;
         }
-        let last = token.and_then(|token| self.roles.tokens.insert(slot.clone(), (token, *host)));
-        if token.is_none_or(|token| last.is_some_and(|last| token <= last.0 && (token, *host) != last)) {
+        let last = token.and_then(|token| self.roles.tokens.insert(slot.clone(), token));
+        if token.is_none_or(|token| last.is_some_and(|last| token <= last)) {
             self.fail("P2", format!("n{host} promotes with the token {token:?} after {last:?}"));
         } else if let Some(other) = self.role_process(*host) {
             self.fail("P2", format!("n{host} promotes before {} has ended there", other.slot));

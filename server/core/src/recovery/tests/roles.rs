@@ -1,0 +1,161 @@
+//! Tests that planned changes of a service with a promoted role lose no data.
+
+use super::*;
+use crate::{
+    recovery::{ObservedRole, Switchover, instance_path},
+    types::service::{Promotion, RoleRules},
+};
+
+const NODES: [&str; 3] = ["n1", "n2", "n3"];
+
+fn database(instances: u32) -> Service {
+    let promotion = Promotion::Role(RoleRules { min_ready: 1, has_score_command: true });
+    let mut role = Service { name: name("db").role(), promotion, ..service("db", &["db"]) };
+    role.placement.with = Some(name("db"));
+    let mut database = Service { promotion: Promotion::Replicas(role.into()), ..service("db", &[]) };
+    database.placement.count = Count::Exactly(instances);
+    database.placement.preferred = vec![node("n3"), node("n2")];
+    database
+}
+
+impl Cluster {
+    /// Returns a cluster in which n1 is promoted, runs `vip`, and is ahead of the others.
+    fn with_role() -> Self {
+        let mut vip = Service { requires: vec![name("db").role()], ..service("vip", &[]) };
+        vip.placement.with = Some(name("db").role());
+        let mut cluster = Self::new(&NODES, vec![database(3), vip]);
+        cluster.run_with_scores([9, 5, 5], 5);
+        assert_eq!(cluster.host("vip").as_deref(), Some("n1"));
+        cluster.take_log();
+        cluster
+    }
+
+    fn replica_on(&self, host: &str) -> Option<Slot> {
+        let mut slots = self.running.keys().filter(|(at, _)| *at == node(host)).map(|(_, slot)| slot);
+        slots.find(|slot| slot.service == name("db")).cloned()
+    }
+
+    /// Advances time, while the replicas report these scores and answer their notifications.
+    fn run_with_scores(&mut self, scores: [i64; 3], seconds: u32) {
+        for _ in 0..seconds * 10 {
+            for (host, score) in NODES.into_iter().zip(scores) {
+                if let Some(slot) = self.replica_on(host) {
+                    self.report_fact(&node(host), &slot, ProcessEventKind::Score(Some(score)));
+                }
+            }
+            for unit in core::mem::take(&mut self.notifications) {
+                if self.running.contains_key(&unit) {
+                    self.report_fact(&unit.0, &unit.1, ProcessEventKind::Notified);
+                }
+            }
+            self.advance(100);
+        }
+    }
+
+    /// Returns the nodes of the promotions since the last call.
+    fn take_promotions(&mut self) -> Vec<String> {
+        self.take_log().iter().filter_map(|line| Some(line.strip_suffix(": start db:promoted")?.into())).collect()
+    }
+}
+
+fn drain(cluster: &mut Cluster) {
+    cluster.edit(vec![Edit::Drain(node("n1"), Some(String::new()))]);
+}
+
+#[test]
+fn p4_planned_change_waits_until_a_replica_has_caught_up() {
+    let changes: [fn(&mut Cluster); 4] = [
+        drain,
+        |cluster| cluster.direct(Directive::Restart(name("db"))).unwrap(),
+        |cluster| cluster.edit(vec![Edit::Put(database(3).into())]),
+        |cluster| cluster.edit(vec![Edit::UpdateInPlace(database(1).into())]),
+    ];
+    for (number, change) in changes.into_iter().enumerate() {
+        let mut cluster = Cluster::with_role();
+        change(&mut cluster);
+        cluster.run_with_scores([9, 5, 5], 60);
+        assert_eq!(cluster.take_promotions(), ["n1"], "change {number}");
+        assert_eq!((cluster.host("vip").as_deref(), cluster.stage()), (Some("n1"), Stage::Recovered));
+        cluster.run_with_scores([9, 5, 9], 10);
+        assert_eq!(cluster.take_promotions(), ["n3"], "change {number}");
+    }
+}
+
+#[test]
+fn forced_switchover_ends_the_wait() {
+    let mut cluster = Cluster::with_role();
+    drain(&mut cluster);
+    cluster.run_with_scores([9, 6, 5], 20);
+    let request = Switchover { service: name("db"), from: None, to: None, is_forced: true };
+    cluster.direct(Directive::SwitchOver(request)).unwrap();
+    cluster.run_with_scores([9, 6, 5], 10);
+    assert_eq!(cluster.take_promotions(), ["n1", "n2"]);
+    assert_eq!(cluster.replica_on("n1"), None);
+}
+
+#[test]
+fn p4_handover_of_a_leaving_node_outlasts_a_new_grant() {
+    let mut cluster = Cluster::with_role();
+    cluster.with_node(&node("n1"), |recovery, now, out| recovery.on_leave(now, out));
+    cluster.run_with_scores([9, 6, 5], 1);
+    cluster.grant_next_epoch();
+    cluster.run_with_scores([9, 6, 5], 2);
+    assert!(cluster.replica_on("n1").is_some());
+    cluster.run_with_scores([9, 6, 9], 2);
+    assert_eq!((cluster.take_promotions(), cluster.replica_on("n1")), (vec!["n3".into()], None));
+}
+
+#[test]
+fn p1_new_role_waits_for_the_restart_of_all_instances() {
+    for (scores, best) in [([9, 5, 5], "n1"), ([5, 5, 9], "n3")] {
+        let mut cluster = Cluster::new(&NODES, vec![Service { promotion: Promotion::None, ..database(3) }]);
+        cluster.edit(vec![Edit::Put(database(3).into())]);
+        cluster.run_with_scores(scores, 30);
+        assert_eq!(cluster.take_promotions(), [best]);
+    }
+}
+
+#[test]
+fn p6_corrected_replica_follows_again() {
+    let mut cluster = Cluster::with_role();
+    let slot = cluster.replica_on("n2").unwrap();
+    cluster.report_fact(&node("n2"), &slot, ProcessEventKind::WrongRole(ObservedRole::Promoted));
+    assert_eq!(cluster.take_log(), ["n2: demote", "n2: follow"]);
+}
+
+#[test]
+fn p2_second_promotion_on_one_node_has_a_higher_token() {
+    let mut cluster = Cluster::with_role();
+    let path = instance_path(&Slot { service: name("db").role(), index: 0 }).unwrap();
+    let (slot, first) = (cluster.replica_on("n1").unwrap(), cluster.tokens[&path]);
+    cluster.report_fact(&node("n1"), &slot, ProcessEventKind::WrongRole(ObservedRole::Unpromoted));
+    cluster.run_with_scores([9, 5, 5], 5);
+    assert_eq!(cluster.take_promotions(), ["n1"]);
+    assert!(cluster.tokens[&path] > first);
+}
+
+#[test]
+fn p4_lagging_replicas_wait_a_while_for_a_holder_that_restarts() {
+    for (scores, restart_seconds, expected) in [([9, 6, 5], 2, "n1"), ([9, 6, 5], 8, "n2"), ([9, 9, 5], 2, "n2")] {
+        let mut cluster = Cluster::with_role();
+        let slot = cluster.replica_on("n1").unwrap();
+        cluster.hangs.insert((node("n1"), "db".into()));
+        cluster.end_process(&node("n1"), &slot, "killed");
+        cluster.run_with_scores(scores, restart_seconds);
+        cluster.mark_ready(&node("n1"), &slot);
+        cluster.run_with_scores(scores, 5);
+        assert_eq!(cluster.take_promotions(), [expected], "{scores:?} after {restart_seconds} s");
+    }
+}
+
+#[test]
+fn p1_switchover_is_refused_while_a_replica_fails_to_stop() {
+    let mut cluster = Cluster::with_role();
+    let slot = cluster.replica_on("n3").unwrap();
+    cluster.slow_stops.insert("db".into());
+    cluster.report_fact(&node("n3"), &slot, ProcessEventKind::Unhealthy("demote failed".into()));
+    cluster.run_with_scores([9, 9, 9], 60);
+    let request = Switchover { service: name("db"), from: None, to: Some(node("n2")), is_forced: false };
+    let error = cluster.direct(Directive::SwitchOver(request)).unwrap_err();
+    assert!(matches!(error, DirectiveError::NoSwitchover(text) if text.contains("n3 fails to stop")));
+}
