@@ -63,6 +63,19 @@ test_stateful_changes_roles() {
   await stateful_follows n3
 }
 
+test_resource_that_cannot_be_demoted_is_stopped() {
+  install /dev/stdin "$R/ocf/resource.d/lab/Stubborn" <<'END'
+#!/bin/sh
+[ "$1" != stop ] || rm -f /run/Stateful-db.state
+[ "$1" != demote ] && exec /usr/lib/ocf/resource.d/pacemaker/Stateful "$1"
+END
+  start_cluster
+  apply <<<"services.db = { ocf.agent = 'lab:Stubborn', placement.instances = 3, promoted.preferred = ['n1'] }"
+  KIND=stateful await has_roles n1 n2 n3
+  q service switchover db --to n2
+  KIND=stateful await has_roles n2 n1 n3
+}
+
 redis_is_primary() { says '^master' on "$1" redis-cli role; }
 redis_follows() { says "^slave,$2,6379,connected" on "$1" sh -c 'redis-cli role | paste -sd,'; }
 redis_write() { says '^1$' on "$1" redis-cli sadd numbers "$2"; }
@@ -100,5 +113,5 @@ test_mariadb_changes_roles() {
 test_postgres_keeps_confirmed_rows() {
   export EXAMPLE=$HERE/../examples/postgres
   for file in "$EXAMPLE"/{database,steps,quorate}.sh; do source "$file"; done
-  run_steps switchover lagging_replica
+  run_steps switchover power_failure
 }

@@ -1,5 +1,6 @@
 # shellcheck shell=bash
 # Corosync and Pacemaker with their default times, a fence agent, and the resource agents and limits of services.toml.
+export HAS_FENCING=true
 
 start_agent() {
   if [ -e "$R/writes" ]; then

@@ -33,6 +33,14 @@ step_lagging_replica() {
   on "$replica" nft delete table ip lag
 }
 
+# The same, but the other two machines lose their power too, and boot again.
+step_power_failure() {
+  local node
+  step_lagging_replica "$1"
+  for node in $(others "$1"); do power "$node" off; done
+  for node in $(others "$1"); do power "$node" on; done
+}
+
 await_health() {
   await has_written "$EPOCHREALTIME"
   await has_two_replicas
@@ -46,7 +54,7 @@ report() {
   lost=$(lost_rows) direct=$(overlaps direct "$STEP_BEGIN") unconfirmed=$(overlaps local "$STEP_BEGIN")
   row "$1" "$2 -> $(primary)" "$(longest_pause "$BEGIN") s" "$lost" "$direct" "$unconfirmed"
   # A machine that wakes up runs PostgreSQL until its agent has killed it. Only the replicas can refuse those writes.
-  [ "$STEP" != frozen_machine ] || unconfirmed=0
+  [ "$STEP" != frozen_machine ] || [ -n "${HAS_FENCING-}" ] || unconfirmed=0
   ((lost + direct + unconfirmed == 0)) || touch "$R/broken"
 }
 row() { printf '%-18s %-9s %10s %10s %12s %11s\n' "$@"; }
@@ -61,6 +69,7 @@ run_steps() {
   await_health
   row step primary 'no writes' 'lost rows' 'two confirm' 'two accept'
   for STEP; do
+    echo "$STEP" >>"$R/steps"
     old=$(primary) BEGIN=$EPOCHREALTIME STEP_BEGIN=$EPOCHREALTIME
     "step_$STEP" "$old"
     await has_written "$EPOCHREALTIME"
