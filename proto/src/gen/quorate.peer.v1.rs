@@ -2418,7 +2418,7 @@ pub struct UnitSafety {
     /// True if the agent has found it running, and has not adopted it.
     #[prost(bool, tag = "4")]
     pub is_stray: bool,
-    /// True if it became ready too recently for a rolling change to go on.
+    /// True if it has become ready, or has left maintenance, too recently to count as healthy.
     #[prost(bool, tag = "5")]
     pub is_recent: bool,
     /// Watchdog that guards it.

@@ -1116,7 +1116,8 @@ type Promotion struct {
 	Demote []string `protobuf:"bytes,7,rep,name=demote,proto3" json:"demote,omitempty"`
 	// Command that prints how much data the instance has, as a whole number below 2^63; required for a program. An
 	// instance is not promoted if the number is negative, or if the command fails. It runs on all instances before each
-	// promotion, after the former promoted instance has ended. `monitor_timeout` limits it; 10 s if unset.
+	// promotion, after the former promoted instance has ended. `monitor_timeout` limits it; 10 s if unset. With a
+	// resource agent, it runs as root and replaces the agent's own scores.
 	Score []string `protobuf:"bytes,8,rep,name=score,proto3" json:"score,omitempty"`
 	// Command that makes an unpromoted instance of a program replicate from QUORATE_PROMOTED_NODES; optional. It runs
 	// after each promotion, and after a start beside a promoted instance.

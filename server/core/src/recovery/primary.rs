@@ -367,19 +367,15 @@ impl Primary {
         self.update_outage_grace(now);
         self.update_strays();
         self.end_elections(now);
-        self.update_placement();
-        self.update_probes();
-        self.rollouts = self.find_rollouts();
-        self.halt_failed_handovers();
-        self.failbacks = self.find_failbacks();
-        self.misplaced = self.find_misplaced();
-        self.admit();
+        let mut ending = self.update_targets();
+        if self.prevent_missed_handovers(&ending) {
+            ending = self.update_targets();
+        }
         if self.stage == Stage::Recovered {
             self.recovered_at.get_or_insert(now);
             // The moved instances have reached their nodes, or cannot reach them.
             self.moves.clear();
         }
-        let ending = self.units_to_stop();
         self.update_duties(&ending);
         self.update_suspects();
         self.update_roles(now, &ending);
@@ -388,6 +384,18 @@ impl Primary {
             self.members.keys().map(|name| (name.clone(), self.orders_for(name, &ending, stop_time))).collect();
         self.stopping_members = self.busy_members(&ending.units);
         orders.into_iter().flat_map(|(name, orders)| self.send(&name, orders)).collect()
+    }
+
+    /// Decides where instances run, and which services may start. Returns the instances that must stop.
+    fn update_targets(&mut self) -> Units {
+        self.update_placement();
+        self.update_probes();
+        self.rollouts = self.find_rollouts();
+        self.halt_failed_handovers();
+        self.failbacks = self.find_failbacks();
+        self.misplaced = self.find_misplaced();
+        self.admit();
+        self.units_to_stop()
     }
 
     /// Decides where instances run. A moved instance may make room for others, so placement repeats at once. Otherwise

@@ -679,7 +679,8 @@ class Promotion(_message.Message):
     def score(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """Command that prints how much data the instance has, as a whole number below 2^63; required for a program. An
         instance is not promoted if the number is negative, or if the command fails. It runs on all instances before each
-        promotion, after the former promoted instance has ended. `monitor_timeout` limits it; 10 s if unset.
+        promotion, after the former promoted instance has ended. `monitor_timeout` limits it; 10 s if unset. With a
+        resource agent, it runs as root and replaces the agent's own scores.
         """
 
     @_builtins.property

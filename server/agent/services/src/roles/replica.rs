@@ -18,6 +18,9 @@ use tokio_util::task::AbortOnDropHandle;
 use super::notification::NodeLists;
 use crate::unit::{ReplicaOrder, Unit};
 
+/// The variable that tells a score command in an election which node is about to be promoted.
+const CANDIDATE_VARIABLE: &str = "QUORATE_CANDIDATE";
+
 /// The handle of a replica's task, which ends with it.
 #[derive(Debug)]
 pub(crate) struct ReplicaTask {
@@ -87,14 +90,14 @@ impl Replica {
         if !self.unit.service.safeguards.is_resource {
             let _ = self.execute(Action::CheckRole, BTreeMap::new()).await;
         }
-        self.report_score().await;
+        self.report_score(BTreeMap::new()).await;
     }
 
-    async fn report_score(&mut self) {
+    async fn report_score(&mut self, variables: BTreeMap<String, String>) {
         if !self.has_score_command {
             return;
         }
-        let output = self.execute(Action::Score, BTreeMap::new()).await.ok();
+        let output = self.execute(Action::Score, variables).await.ok();
         self.unit.report(ProcessEventKind::Score(output.and_then(|text| text.trim().parse().ok()))).await;
     }
 
@@ -108,7 +111,8 @@ impl Replica {
             self.follow([variable].into()).await;
         }
         if !is_done {
-            self.report_score().await;
+            let candidate = promote.first().map(|node| (CANDIDATE_VARIABLE.to_owned(), node.to_string()));
+            self.report_score(candidate.into_iter().collect()).await;
         }
     }
 

@@ -141,7 +141,8 @@ impl Member {
     fn update_replica(&mut self, now: Instant, slot: &Slot, out: Out<'_>) {
         let role = slot.service.role();
         let is_candidate = self.units_of(&role).any(|(slot, unit)| self.awaits_election(now, slot, unit));
-        let is_promoted = self.live_unit(&role).is_some_and(|(_, unit)| unit.state == State::Ready);
+        let role_state = self.live_unit(&role).map(|(_, unit)| unit.state);
+        let is_promoted = role_state == Some(State::Ready);
         let Some(unit) = self.units.get_mut(slot) else { return };
         unit.replica.is_candidate = is_candidate;
         let Some(orders) = self.orders.roles.get(&slot.service) else { return };
@@ -157,7 +158,9 @@ impl Member {
                 .for_each(BTreeSet::clear);
         }
         let is_active = unit.state == State::Ready && orders.active.contains(&self.safety.identity.name);
+        // With several promoted replicas, one must not follow the others before its demotion.
         if is_active
+            && !matches!(role_state, Some(State::Stopping { .. }))
             && !unit.keep_sent
             && let Some(notification) = next_notification(&mut unit.replica, orders)
         {

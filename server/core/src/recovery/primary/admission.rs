@@ -46,7 +46,10 @@ impl Primary {
         let mut settled = BTreeSet::new();
         for service in self.order.iter() {
             // Even a ready instance may have to stop for a dependency, so its dependencies must settle first.
-            if !service.dependencies().all(|dependency| settled.contains(dependency)) {
+            // A role that is ready needs only its own replica, so its dependents do not wait for the others.
+            let mut placed = of_service(&self.placement.units, &service.name);
+            let is_promoted = service.name.is_role() && placed.any(|(slot, node)| self.is_ready(slot, node));
+            if !is_promoted && !service.dependencies().all(|dependency| settled.contains(dependency)) {
                 continue;
             }
             let is_settled = |(slot, node): &(Slot, NodeName)| {

@@ -182,7 +182,10 @@ impl Primary {
         let Some(role) = role.filter(|_| self.former_holders(&unit.slot.service).contains(node)) else { return false };
         of_service(&self.placement.units, &role.name).any(|(slot, at)| {
             let is_first_attempt = self.unit(slot, at).is_none_or(|unit| !unit.late && unit.state != UnitState::Ready);
-            at != node && is_first_attempt && self.may_start(role, slot, at, ending)
+            // With fencing, the duties of the services beside the role outlast them for a moment.
+            let mut conflicts = self.conflicts(role, slot, at);
+            let awaits_group = conflicts.any(|old| self.catalog.is_same_or_later_member(&old.slot.service, &role.name));
+            at != node && is_first_attempt && (awaits_group || self.may_start(role, slot, at, ending))
         })
     }
 

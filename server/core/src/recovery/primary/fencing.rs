@@ -379,14 +379,15 @@ impl Primary {
         changes
     }
 
-    /// Carries over this primary's knowledge of lost nodes and moves from an earlier grant. A lost node has had no
-    /// right to act since then, unless it was a member of a grant in between (F7).
+    /// Carries over this primary's knowledge of lost nodes, moves and handovers from an earlier grant. A lost node has
+    /// had no right to act since then, unless it was a member of a grant in between (F7).
     pub fn inherit_from(&mut self, previous: &Self, recorded: &RecordedGrants) {
         self.earlier_losses = previous.lost_duties().map(|(_, duty)| (duty.holder.clone(), duty.serial)).collect();
         if let Some(members) = recorded.members_between(previous.epoch, self.epoch) {
             self.lost_since = previous.lost_since.clone();
             self.lost_since
                 .retain(|holder, _| !self.members.contains_key(&holder.name) && !members.contains(&holder.name));
+            self.roles.failed_handovers = previous.roles.failed_handovers.clone();
             self.moves = previous.moves.clone();
             self.moves.retain(|_, node| self.members.contains_key(node));
         }

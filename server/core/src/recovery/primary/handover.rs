@@ -1,13 +1,16 @@
 //! Handovers that have failed. A drain, a restart or a new definition demotes a working replica before it stops. If no
 //! successor catches up with it, it gets the role back, and runs on until another replica has its data (P4, U9).
 
-use alloc::{format, string::String, vec::Vec};
+use alloc::{collections::BTreeSet, format, string::String, sync::Arc, vec, vec::Vec};
 
 use super::Primary;
 use crate::{
     recovery::placement::{PlacementFacts, of_service},
-    types::{NodeName, ServiceName, Slot},
-    wire::UnitState,
+    types::{
+        NodeName, ServiceName, Slot,
+        service::{RoleRules, Service, Units},
+    },
+    wire::{UnitReport, UnitState},
 };
 
 /// A replica that should stop, and whose data no other replica has.
@@ -23,14 +26,39 @@ pub(super) struct FailedHandover {
 impl Primary {
     /// Notes that the candidate for a role has not caught up in time.
     pub(super) fn fail_handover(&mut self, role: &ServiceName) {
+        self.retain_best_replica(role, |_, _, _| true);
+    }
+
+    /// Keeps the best replicas from stopping without a handover, as under a new primary. Returns whether there are any.
+    pub(super) fn prevent_missed_handovers(&mut self, ending: &Units) -> bool {
+        let is_vacant = |(role, replicas, _): &(&Arc<Service>, &ServiceName, RoleRules)| {
+            self.units_in(&role.name, &[UnitState::Starting, UnitState::Ready, UnitState::Stopping]).next().is_none()
+                && self.units_in(replicas, &[UnitState::Ready]).count() > 1
+                && self.catalog.is_wanted(&role.name)
+                && self.roles.elections.get(*replicas).is_none_or(|election| !election.order.is_won)
+                && self.roles.switchovers.range(Slot::all_of(&role.name)).all(|(_, moving)| !moving.is_forced)
+        };
+        let stops_now = |primary: &Self, unit: &UnitReport, node: &NodeName| {
+            ending.contains(&(unit.slot.clone(), node.clone())) && !primary.is_handing_over(unit, node, ending)
+        };
+        let known = self.roles.failed_handovers.len();
+        for role in Vec::from_iter(self.all_roles().filter(is_vacant).map(|(role, ..)| role.name.clone())) {
+            self.retain_best_replica(&role, stops_now);
+        }
+        self.roles.failed_handovers.len() > known
+    }
+
+    /// Records the replica that is due to stop and ahead of all others, if it passes a filter.
+    fn retain_best_replica(&mut self, role: &ServiceName, filter: impl Fn(&Self, &UnitReport, &NodeName) -> bool) {
         let single = self.catalog.services.get(role).filter(|role| role.is_single());
-        let Some((replicas, rules)) = single.and_then(|role| role.as_role()) else { return };
-        let former = self.former_holders(replicas);
-        let found = self.units_in(replicas, &[UnitState::Ready]).find_map(|(unit, node)| {
-            let score = self.score(replicas, rules, node).filter(|_| former.contains(node))?;
+        let scored = single.and_then(|role| role.as_role()).filter(|(_, rules)| rules.has_score_command);
+        let Some((replicas, rules)) = scored else { return };
+        let found = self.units_in(replicas, &[UnitState::Ready]).filter_map(|(unit, node)| {
+            let score = self.score(replicas, rules, node).filter(|_| filter(self, unit, node))?;
             Some(FailedHandover { replica: (unit.slot.clone(), node.clone()), score, can_return: true })
         });
-        if let Some(handover) = found.filter(|handover| self.is_still_needed(role, handover))
+        let best = found.filter(|handover| self.is_still_needed(role, handover)).max_by_key(|handover| handover.score);
+        if let Some(handover) = best
             && !self.roles.failed_handovers.contains_key(role)
         {
             self.roles.ending.remove(&handover.replica);
@@ -46,9 +74,25 @@ impl Primary {
         let (slot, node) = &handover.replica;
         let has_data = |other: &NodeName| other != node && self.score(replicas, rules, other) >= Some(handover.score);
         self.unit(slot, node).is_some_and(|unit| unit.state == UnitState::Ready)
-            && !(self.placement.units.contains(&handover.replica) && self.is_ready(slot, node))
+            && !self.due_units(&handover.replica).is_empty()
+            && self.promoted_nodes(role).iter().all(|holder| holder == node)
             && !self.must_evacuate(&self.members[node])
             && !self.active_nodes(replicas).iter().any(has_data)
+    }
+
+    /// Returns the instances that are due to stop, among a replica and all that it requires on its node.
+    fn due_units(&self, (replica, node): &(Slot, NodeName)) -> Units {
+        let (mut pending, mut seen, mut due) = (vec![&replica.service], BTreeSet::new(), Units::new());
+        while let Some(name) = pending.pop() {
+            for (unit, _) in self.units_in(name, &[UnitState::Ready]).filter(|(_, at)| *at == node) {
+                let at = (unit.slot.clone(), node.clone());
+                due.extend((!self.placement.units.contains(&at) || !self.is_ready(&unit.slot, node)).then_some(at));
+                let definition = self.catalog.definition(name, unit.version);
+                let required = definition.into_iter().flat_map(|service| self.catalog.requirements(service));
+                pending.extend(required.filter(|other| seen.insert(*other)));
+            }
+        }
+        due
     }
 
     /// Ends the waits that are over. Runs before placement.
@@ -63,9 +107,9 @@ impl Primary {
         all.map(|(role, handover)| (role, &handover.replica))
     }
 
-    /// Returns whether a replica runs on after a failed handover.
+    /// Returns whether an instance runs on after a failed handover.
     pub(super) fn is_retained(&self, unit: &(Slot, NodeName)) -> bool {
-        self.retained_replicas().any(|(_, replica)| replica == unit)
+        self.retained_replicas().any(|(_, replica)| self.due_units(replica).contains(unit))
     }
 
     /// Keeps the roles and their groups beside such replicas.
@@ -77,12 +121,12 @@ impl Primary {
         }
     }
 
-    /// Halts the changes of the replicas whose roles have returned. Runs after placement.
+    /// Halts the changes of the replicas whose roles have returned, and of their requirements. Runs after placement.
     pub(super) fn halt_failed_handovers(&mut self) {
         for (role, handover) in &mut self.roles.failed_handovers {
             handover.can_return &= of_service(&self.placement.units, role).any(|(_, at)| *at == handover.replica.1);
         }
-        for (slot, node) in Vec::from_iter(self.retained_replicas().map(|(_, replica)| replica.clone())) {
+        for (slot, node) in Vec::from_iter(self.retained_replicas().flat_map(|(_, replica)| self.due_units(replica))) {
             self.rollouts.halted.insert(slot.service.clone(), slot.clone());
             self.rollouts.queued.insert((slot, node));
         }

@@ -159,3 +159,47 @@ fn p1_switchover_is_refused_while_a_replica_fails_to_stop() {
     let error = cluster.direct(Directive::SwitchOver(request)).unwrap_err();
     assert!(matches!(error, DirectiveError::NoSwitchover(text) if text.contains("n3 fails to stop")));
 }
+
+#[test]
+fn p4_wait_outlasts_changes_of_the_members() {
+    for (seconds, is_starting) in [(2, false), (20, false), (2, true), (20, true)] {
+        let mut cluster = Cluster::with_role();
+        drain(&mut cluster);
+        cluster.run_with_scores([9, 5, 5], seconds);
+        if is_starting {
+            cluster.hangs.insert((node("n3"), "db".into()));
+            cluster.kill_node("n3");
+            cluster.run_transition();
+            cluster.up.insert(node("n3"));
+            cluster.nodes.insert(node("n3"), new_recovery(&node("n3")));
+        }
+        cluster.run_transition();
+        cluster.run_with_scores([9, 5, 5], 120);
+        assert!(cluster.take_promotions().iter().all(|host| host == "n1"), "{seconds} s, {is_starting}");
+        assert_eq!(cluster.host("vip").as_deref(), Some("n1"));
+    }
+}
+
+#[test]
+fn p4_requirement_of_the_holder_waits_too() {
+    for change in [drain, |cluster: &mut Cluster| cluster.direct(Directive::Restart(name("disk"))).unwrap()] {
+        let (mut disk, mut database) = (service("disk", &[]), Service { requires: vec![name("disk")], ..database(3) });
+        (disk.placement.count, database.placement.with) = (Count::Exactly(3), Some(name("disk")));
+        let mut cluster = Cluster::new(&NODES, vec![disk, database]);
+        cluster.run_with_scores([9, 5, 5], 5);
+        change(&mut cluster);
+        cluster.run_with_scores([9, 5, 5], 60);
+        assert_eq!(cluster.take_promotions(), ["n1", "n1"]);
+        cluster.run_with_scores([9, 9, 9], 30);
+        assert!(cluster.log.iter().any(|line| line.starts_with("n1: stop disk")), "{:?}", cluster.log);
+    }
+}
+
+#[test]
+fn u1_address_does_not_wait_for_the_restart_of_the_former_holder() {
+    let mut cluster = Cluster::with_role();
+    cluster.hangs.insert((node("n1"), "db".into()));
+    cluster.direct(Directive::Restart(name("db"))).unwrap();
+    cluster.run_with_scores([9, 9, 5], 10);
+    assert_eq!(cluster.host("vip").as_deref(), Some("n2"));
+}
