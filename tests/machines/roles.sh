@@ -76,6 +76,21 @@ END
   KIND=stateful await has_roles n2 n1 n3
 }
 
+test_drain_with_fencing_waits_for_a_replica_with_the_data() {
+  start_cluster
+  echo 9 >"$R/n1.score" && echo 5 | tee "$R"/n{2,3}.score
+  apply <<<"services.vip = { $(daemon vip), placement.with = 'db:promoted' }
+    [services.db]
+    $(daemon db)
+    fencing = 'required'
+    placement.instances = 3
+    promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'cat $R/\$QUORATE_NODE.score'], min_ready = 2 }"
+  exits 10 'on n1' q drain n1 --reason test --wait=90s
+  await promoted_on db n1
+  echo 9 >"$R/n3.score"
+  REPLICAS=2 await promoted_on db n3
+}
+
 redis_is_primary() { says '^master' on "$1" redis-cli role; }
 redis_follows() { says "^slave,$2,6379,connected" on "$1" sh -c 'redis-cli role | paste -sd,'; }
 redis_write() { says '^1$' on "$1" redis-cli sadd numbers "$2"; }
@@ -113,5 +128,9 @@ test_mariadb_changes_roles() {
 test_postgres_keeps_confirmed_rows() {
   export EXAMPLE=$HERE/../examples/postgres
   for file in "$EXAMPLE"/{database,steps,quorate}.sh; do source "$file"; done
+  # A lost node may have begun the timelines up to the recorded one, so no promotion must use them.
+  # shellcheck disable=SC2329 # run_steps calls it
+  end_switchover() { await q attribute set timeline-pg '20 n9'; }
   run_steps switchover power_failure
+  (($(awk '$1 == "direct" { last = $3 } END { print "0x" last }' "$R/writes") > 20))
 }
