@@ -27,6 +27,14 @@ pub struct AttributeKey {
     pub until_reboot: bool,
 }
 
+impl AttributeKey {
+    /// Returns the key of the attribute that names the node whose drain waits for the handover of a service's role.
+    #[must_use]
+    pub fn handover(service: &ServiceName) -> Self {
+        Self { name: format!("quorate-handover-{}", service.without_role()), node: None, until_reboot: false }
+    }
+}
+
 /// The content of an attribute.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Attribute {
@@ -50,6 +58,12 @@ impl Attributes {
     /// Returns all stored attributes, including those of earlier boots.
     pub fn iter(&self) -> impl Iterator<Item = (&AttributeKey, &Attribute)> {
         self.0.iter()
+    }
+
+    /// Returns the stored value of an attribute.
+    #[must_use]
+    pub fn value(&self, key: &AttributeKey) -> Option<&str> {
+        self.0.get(key).map(|attribute| attribute.value.as_str())
     }
 
     /// Sets an attribute, or deletes it. Returns false, and sets nothing, if there is no room.
@@ -86,11 +100,11 @@ impl Attributes {
         }
     }
 
-    /// Deletes the promotion scores of a service.
+    /// Deletes the promotion scores of a service, and the record of its handover.
     pub fn remove_scores(&mut self, service: &ServiceName) {
-        let name = score_name(service);
-        if self.0.keys().any(|key| key.name == name) {
-            Arc::make_mut(&mut self.0).retain(|key, _| key.name != name);
+        let names = [score_name(service), AttributeKey::handover(service).name];
+        if self.0.keys().any(|key| names.contains(&key.name)) {
+            Arc::make_mut(&mut self.0).retain(|key, _| !names.contains(&key.name));
         }
     }
 }

@@ -22,6 +22,7 @@
 mod admission;
 mod conflicts;
 mod departures;
+mod drains;
 mod duties;
 mod elections;
 mod facts;

@@ -238,6 +238,8 @@ const REGRESSIONS: &[(u64, RunConfig)] = &[
     (1, RunConfig::ROLES),
     // A changed attribute did not reach the primary (P4).
     (2, RunConfig::ROLES),
+    // A machine woke up without its right, and gave a demotion the time of an orderly one (P3).
+    (10502, RunConfig::ROLES),
 ];
 
 const SMALL: RunConfig = RunConfig::SMALL;

@@ -137,8 +137,12 @@ impl Member {
         };
         let slots: Vec<Slot> = self.units.iter().filter(must_stop).map(|(slot, _)| slot.clone()).collect();
         for slot in slots {
+            let is_lost_role =
+                slot.service.is_role() && self.units.get(&slot).is_some_and(|unit| self.is_right_expired(unit, now));
             let Some(unit) = self.units.get_mut(&slot) else { continue };
             if let (Some((_, timeout)), State::Stopping { failed }) = (unit.deferred_stop, unit.state) {
+                // The right may have expired during the wait, which leaves no time for an orderly demotion (P1).
+                let timeout = if is_lost_role { timeout.min(unit.service.loss_timeout) } else { timeout };
                 self.stop(now, &slot, timeout, failed, out);
                 continue;
             }

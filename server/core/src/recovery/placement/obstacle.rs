@@ -58,6 +58,8 @@ pub enum Obstacle {
     OutdatedInstance(NodeName),
     /// The replica on the node has this negative score.
     NegativeScore(i64),
+    /// The replica lacks data of the one on this node, whose handover has failed.
+    Lag(NodeName),
     /// A promotion needs more ready replicas.
     TooFewReplicas {
         /// Their number.
@@ -107,6 +109,7 @@ impl fmt::Display for Obstacle {
             Self::Site(reason) => f.write_str(reason),
             Self::NoReplica => f.write_str("its instance there is not ready"),
             Self::OutdatedInstance(node) => write!(f, "the instance on {node} has yet to restart as a replica"),
+            Self::Lag(node) => write!(f, "its instance there lacks data of the one on {node}"),
             Self::NoScore => f.write_str("its instance there has no score"),
             Self::NegativeScore(score) => write!(f, "its instance there has the negative score {score}"),
             Self::TooFewReplicas { ready, needed } => {

@@ -17,7 +17,7 @@ use crate::{
         Duration, Instant, NodeName, ServiceName, Slot,
         service::{Service, Units},
     },
-    wire::{Election, RoleOrders, UnitOrder, UnitReport, UnitState},
+    wire::{Election, RoleOrders, UnitOrder, UnitState},
 };
 
 /// Time in which a candidate may catch up with a replica that has a higher score.
@@ -60,6 +60,7 @@ impl Primary {
                 self.roles.elections.insert(replicas, election);
             }
         }
+        self.suspend_drains();
         self.end_failed_handovers();
         self.end_switchovers();
     }
@@ -86,7 +87,12 @@ impl Primary {
                 && !election.active.contains(node)
                 && of_service(&self.placement.units, replicas).any(|(_, at)| at == node)
         };
-        let has_better = others.any(|node| self.score(replicas, rules, node) > own)
+        let has_better = others.any(|node| self.last_score(replicas, rules, node) > own)
+            || self
+                .roles
+                .suspended_drains
+                .get(&election.slot.service)
+                .is_some_and(|node| !election.active.contains(node))
             || self.roles.last_holders.get(&election.slot.service).is_some_and(may_return);
         rules.has_score_command && !is_forced && has_better
     }
@@ -174,19 +180,6 @@ impl Primary {
     /// Returns whether a service requires a role whose replicas have yet to learn of its promotion.
     pub(super) fn awaits_notifications(&self, service: &Service) -> bool {
         service.requires.iter().any(|dependency| self.roles.unannounced.contains(dependency))
-    }
-
-    /// Returns whether a demoted replica that must stop runs on, so that its successor can catch up with it.
-    pub(super) fn is_handing_over(&self, unit: &UnitReport, node: &NodeName, ending: &Units) -> bool {
-        let role = self.service_of(&unit.slot).and_then(|service| self.catalog.services.get(&service.role()?.name));
-        let Some(role) = role.filter(|_| self.former_holders(&unit.slot.service).contains(node)) else { return false };
-        of_service(&self.placement.units, &role.name).any(|(slot, at)| {
-            let is_first_attempt = self.unit(slot, at).is_none_or(|unit| !unit.late && unit.state != UnitState::Ready);
-            // With fencing, the duties of the services beside the role outlast them for a moment.
-            let mut conflicts = self.conflicts(role, slot, at);
-            let awaits_group = conflicts.any(|old| self.catalog.is_same_or_later_member(&old.slot.service, &role.name));
-            at != node && is_first_attempt && (awaits_group || self.may_start(role, slot, at, ending))
-        })
     }
 
     /// Returns the orders for the replicas among these instances.

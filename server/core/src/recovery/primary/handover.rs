@@ -19,11 +19,22 @@ pub(super) struct FailedHandover {
     replica: (Slot, NodeName),
     /// The score that another replica must reach before the next attempt.
     score: i64,
-    /// Whether the role can return to the replica. If not, the best other replica is promoted.
-    can_return: bool,
 }
 
 impl Primary {
+    /// Returns whether a demoted replica that must stop runs on, so that its successor can catch up with it.
+    pub(super) fn is_handing_over(&self, unit: &UnitReport, node: &NodeName, ending: &Units) -> bool {
+        let role = self.service_of(&unit.slot).and_then(|service| self.catalog.services.get(&service.role()?.name));
+        let Some(role) = role.filter(|_| self.former_holders(&unit.slot.service).contains(node)) else { return false };
+        of_service(&self.placement.units, &role.name).any(|(slot, at)| {
+            let is_first_attempt = self.unit(slot, at).is_none_or(|unit| !unit.late && unit.state != UnitState::Ready);
+            // With fencing, the duties of the services beside the role outlast them for a moment.
+            let mut conflicts = self.conflicts(role, slot, at);
+            let awaits_group = conflicts.any(|old| self.catalog.is_same_or_later_member(&old.slot.service, &role.name));
+            at != node && is_first_attempt && (awaits_group || self.may_start(role, slot, at, ending))
+        })
+    }
+
     /// Notes that the candidate for a role has not caught up in time.
     pub(super) fn fail_handover(&mut self, role: &ServiceName) {
         self.retain_best_replica(role, |_, _, _| true);
@@ -50,17 +61,18 @@ impl Primary {
 
     /// Records the replica that is due to stop and ahead of all others, if it passes a filter.
     fn retain_best_replica(&mut self, role: &ServiceName, filter: impl Fn(&Self, &UnitReport, &NodeName) -> bool) {
+        if self.roles.failed_handovers.contains_key(role) {
+            return;
+        }
         let single = self.catalog.services.get(role).filter(|role| role.is_single());
         let scored = single.and_then(|role| role.as_role()).filter(|(_, rules)| rules.has_score_command);
         let Some((replicas, rules)) = scored else { return };
         let found = self.units_in(replicas, &[UnitState::Ready]).filter_map(|(unit, node)| {
-            let score = self.score(replicas, rules, node).filter(|_| filter(self, unit, node))?;
-            Some(FailedHandover { replica: (unit.slot.clone(), node.clone()), score, can_return: true })
+            let score = self.last_score(replicas, rules, node).filter(|_| filter(self, unit, node))?;
+            Some(FailedHandover { replica: (unit.slot.clone(), node.clone()), score })
         });
         let best = found.filter(|handover| self.is_still_needed(role, handover)).max_by_key(|handover| handover.score);
-        if let Some(handover) = best
-            && !self.roles.failed_handovers.contains_key(role)
-        {
+        if let Some(handover) = best {
             self.roles.ending.remove(&handover.replica);
             self.roles.failed_handovers.insert(role.clone(), handover);
         }
@@ -76,6 +88,7 @@ impl Primary {
         self.unit(slot, node).is_some_and(|unit| unit.state == UnitState::Ready)
             && !self.due_units(&handover.replica).is_empty()
             && self.promoted_nodes(role).iter().all(|holder| holder == node)
+            && self.score(replicas, rules, node).is_none_or(|score| score >= 0)
             && !self.must_evacuate(&self.members[node])
             && !self.active_nodes(replicas).iter().any(has_data)
     }
@@ -103,8 +116,12 @@ impl Primary {
     }
 
     fn retained_replicas(&self) -> impl Iterator<Item = (&ServiceName, &(Slot, NodeName))> {
-        let all = self.roles.failed_handovers.iter().filter(|(_, handover)| handover.can_return);
-        all.map(|(role, handover)| (role, &handover.replica))
+        self.roles.failed_handovers.iter().map(|(role, handover)| (role, &handover.replica))
+    }
+
+    /// Returns the only node that may have a role after its failed handover.
+    pub(super) fn retained_node(&self, role: &ServiceName) -> Option<&NodeName> {
+        self.roles.failed_handovers.get(role).map(|handover| &handover.replica.1)
     }
 
     /// Returns whether an instance runs on after a failed handover.
@@ -123,9 +140,6 @@ impl Primary {
 
     /// Halts the changes of the replicas whose roles have returned, and of their requirements. Runs after placement.
     pub(super) fn halt_failed_handovers(&mut self) {
-        for (role, handover) in &mut self.roles.failed_handovers {
-            handover.can_return &= of_service(&self.placement.units, role).any(|(_, at)| *at == handover.replica.1);
-        }
         for (slot, node) in Vec::from_iter(self.retained_replicas().flat_map(|(_, replica)| self.due_units(replica))) {
             self.rollouts.halted.insert(slot.service.clone(), slot.clone());
             self.rollouts.queued.insert((slot, node));

@@ -12,7 +12,7 @@ use alloc::{
 use super::Primary;
 use crate::{
     recovery::placement::of_service,
-    types::{NodeName, ServiceName, Slot, service::Units},
+    types::{NodeName, ServiceName, service::Units},
     wire::UnitState,
 };
 
@@ -36,10 +36,8 @@ impl Primary {
     }
 
     /// Returns a node on which an instance of a service is ready.
-    pub(super) fn ready_node(&self, name: &ServiceName) -> Option<&NodeName> {
-        self.members.iter().find_map(|(node, member)| {
-            member.units.range(Slot::all_of(name)).any(|(_, unit)| unit.state == UnitState::Ready).then_some(node)
-        })
+    pub(super) fn ready_node<'a>(&'a self, name: &'a ServiceName) -> Option<&'a NodeName> {
+        self.units_in(name, &[UnitState::Ready]).map(|(_, node)| node).next()
     }
 
     /// Returns the reason why a running service, or a later member of its group, could not start again.

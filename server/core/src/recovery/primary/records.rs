@@ -22,6 +22,7 @@ impl Primary {
         self.unrecorded_task()
             .map(|(finished, version)| ChangeKind::Finished { finished, version })
             .or_else(maintenance)
+            .or_else(|| self.drain_record_change())
     }
 
     /// Returns an instance in maintenance that lacks its record (true), or a record without such an instance (false).

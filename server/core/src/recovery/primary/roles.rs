@@ -41,6 +41,8 @@ pub(super) struct Roles {
     pub(super) last_holders: BTreeMap<ServiceName, (NodeName, i64)>,
     /// The failed handover of each role.
     pub(super) failed_handovers: BTreeMap<ServiceName, FailedHandover>,
+    /// The roles whose best replica starts again on a drained node, with that node.
+    pub(super) suspended_drains: BTreeMap<ServiceName, NodeName>,
     /// The roles that have moved for their followers, each with the time before which it does not do so again.
     pub(super) pauses: BTreeMap<Slot, Instant>,
     /// The promoted nodes of each role, and the time until which its dependents wait for notifications.
@@ -136,10 +138,17 @@ impl Primary {
         }
     }
 
+    /// Returns the score of a replica. While the command of the last holder fails, its last result counts.
+    pub(super) fn last_score(&self, replicas: &ServiceName, rules: RoleRules, node: &NodeName) -> Option<i64> {
+        let holder = || self.roles.last_holders.get(&replicas.role()).filter(|(holder, _)| holder == node);
+        self.score(replicas, rules, node).or_else(|| holder().map(|(_, score)| *score))
+    }
+
     /// Adds the switchovers, and the eligibility of each replica.
     pub(super) fn add_role_facts(&self, facts: &mut PlacementFacts) {
         facts.moves.extend(self.roles.switchovers.iter().map(|(slot, moving)| (slot.clone(), moving.to.clone())));
         self.add_handover_facts(facts);
+        self.add_drain_facts(facts);
         for (role, replicas, rules) in self.all_roles() {
             let eligibility = self.eligibility(&role.name, replicas, rules).into_iter();
             facts.eligibility.extend(eligibility.map(|(node, fitness)| ((role.name.clone(), node), fitness)));
@@ -177,6 +186,9 @@ impl Primary {
                 _ if let Some((_, other)) = outdated => Eligibility::Barred(Obstacle::OutdatedInstance(other.clone())),
                 None => Eligibility::Barred(Obstacle::NoScore),
                 Some(score @ ..0) => Eligibility::Barred(Obstacle::NegativeScore(score)),
+                _ if let Some(best) = self.retained_node(role).filter(|best| *best != node) => {
+                    Eligibility::Barred(Obstacle::Lag(best.clone()))
+                }
                 Some(score) if has_enough || is_forced(node) => Eligibility::Score(score),
                 Some(_) => Eligibility::Barred(Obstacle::TooFewReplicas { ready, needed: rules.min_ready }),
             };

@@ -7,6 +7,8 @@ use crate::{
 };
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
+/// Stands for a score command that fails.
+const FAILS: i64 = i64::MIN;
 
 fn database(instances: u32) -> Service {
     let promotion = Promotion::Role(RoleRules { min_ready: 1, has_score_command: true });
@@ -40,13 +42,17 @@ impl Cluster {
         for _ in 0..seconds * 10 {
             for (host, score) in NODES.into_iter().zip(scores) {
                 if let Some(slot) = self.replica_on(host) {
-                    self.report_fact(&node(host), &slot, ProcessEventKind::Score(Some(score)));
+                    self.report_fact(&node(host), &slot, ProcessEventKind::Score((score != FAILS).then_some(score)));
                 }
             }
             for unit in core::mem::take(&mut self.notifications) {
                 if self.running.contains_key(&unit) {
                     self.report_fact(&unit.0, &unit.1, ProcessEventKind::Notified);
                 }
+            }
+            if let Some(ChangeKind::Attribute { key, attribute }) = self.nodes[&self.primary()].next_record() {
+                Arc::make_mut(&mut self.catalog).attributes.set(key, attribute);
+                self.edit(vec![]);
             }
             self.advance(100);
         }
@@ -202,4 +208,40 @@ fn u1_address_does_not_wait_for_the_restart_of_the_former_holder() {
     cluster.direct(Directive::Restart(name("db"))).unwrap();
     cluster.run_with_scores([9, 9, 5], 10);
     assert_eq!(cluster.host("vip").as_deref(), Some("n2"));
+}
+
+#[test]
+fn p4_handover_outlasts_a_failing_score_command() {
+    for seconds in 0..8 {
+        let mut cluster = Cluster::with_role();
+        drain(&mut cluster);
+        cluster.run_with_scores([9, 5, 5], seconds);
+        cluster.run_with_scores([FAILS, 5, 5], 20);
+        cluster.run_with_scores([9, 5, 5], 10);
+        assert_eq!(cluster.take_promotions(), ["n1"], "after {seconds} s");
+    }
+}
+
+#[test]
+fn p4_best_replica_restarts_while_its_drain_waits() {
+    let crash = |cluster: &mut Cluster| cluster.end_process(&node("n1"), &cluster.replica_on("n1").unwrap(), "killed");
+    let power_failure = |cluster: &mut Cluster| {
+        NODES.into_iter().for_each(|host| cluster.kill_node(host));
+        cluster.names.clear();
+        cluster.up.extend(NODES.map(node));
+        cluster.nodes.extend(NODES.map(|host| (node(host), new_recovery(&node(host)))));
+        cluster.run_transition();
+    };
+    for fault in [crash, power_failure] {
+        let mut cluster = Cluster::with_role();
+        drain(&mut cluster);
+        cluster.run_with_scores([9, 5, 5], 20);
+        fault(&mut cluster);
+        cluster.run_with_scores([9, 5, 5], 60);
+        assert_eq!(cluster.host("vip").as_deref(), Some("n1"), "{:?}", cluster.log);
+        assert!(cluster.take_promotions().iter().all(|host| host == "n1"));
+        cluster.run_with_scores([9, 5, 9], 10);
+        assert_eq!((cluster.take_promotions(), cluster.replica_on("n1")), (vec!["n3".into()], None));
+        assert_eq!(cluster.catalog.attributes.iter().count(), 0);
+    }
 }
