@@ -28,7 +28,13 @@ pub struct AttributeKey {
 }
 
 impl AttributeKey {
-    /// Returns the key of the attribute that names the node whose drain waits for the handover of a service's role.
+    /// Returns the key of the attribute that lists the nodes with the data of a service's replicas.
+    #[must_use]
+    pub fn data_nodes(service: &ServiceName) -> Self {
+        Self { name: format!("quorate-nodes-{service}"), node: None, until_reboot: false }
+    }
+
+    /// Returns the key of the attribute that names the node that has yet to hand over a service's role.
     #[must_use]
     pub fn handover(service: &ServiceName) -> Self {
         Self { name: format!("quorate-handover-{}", service.without_role()), node: None, until_reboot: false }
@@ -100,9 +106,9 @@ impl Attributes {
         }
     }
 
-    /// Deletes the promotion scores of a service, and the record of its handover.
+    /// Deletes the promotion scores of a service, and the records of its nodes and its handover.
     pub fn remove_scores(&mut self, service: &ServiceName) {
-        let names = [score_name(service), AttributeKey::handover(service).name];
+        let names = [score_name(service), AttributeKey::handover(service).name, AttributeKey::data_nodes(service).name];
         if self.0.keys().any(|key| names.contains(&key.name)) {
             Arc::make_mut(&mut self.0).retain(|key, _| !names.contains(&key.name));
         }

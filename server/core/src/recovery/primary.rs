@@ -21,8 +21,8 @@
 
 mod admission;
 mod conflicts;
+mod data_nodes;
 mod departures;
-mod drains;
 mod duties;
 mod elections;
 mod facts;
@@ -31,6 +31,7 @@ mod fence_status;
 mod fencing;
 mod forecast;
 mod handover;
+mod handover_records;
 mod immobility;
 mod orders;
 mod outages;
@@ -380,6 +381,7 @@ impl Primary {
         self.update_duties(&ending);
         self.update_suspects();
         self.update_roles(now, &ending);
+        self.update_handover_nodes(now);
         let (ending, stop_time) = (self.plan_stops(ending), self.stop_time());
         let orders: Vec<_> =
             self.members.keys().map(|name| (name.clone(), self.orders_for(name, &ending, stop_time))).collect();

@@ -6,7 +6,7 @@ use core::fmt;
 use super::{PlacementHost, Placer, of_service};
 use crate::types::{
     Network, NodeName, Reach, ServiceName, Slot,
-    service::{Service, Units, WithoutQuorum},
+    service::{Count, Service, Units, WithoutQuorum},
 };
 
 /// Reason why an instance does not run on a node.
@@ -50,6 +50,8 @@ pub enum Obstacle {
     Unlisted,
     /// The site must not get the ticket, for this reason.
     Site(String),
+    /// Other nodes have the data of all instances.
+    NoData,
     /// The role has no ready replica on the node.
     NoReplica,
     /// The replica on the node has no score.
@@ -107,6 +109,9 @@ impl fmt::Display for Obstacle {
             Self::Ticket(ticket) => write!(f, "this cluster does not have the ticket {ticket}"),
             Self::Unlisted => f.write_str("not among the nodes of the service"),
             Self::Site(reason) => f.write_str(reason),
+            Self::NoData => {
+                f.write_str("the data is on other nodes (`quorate service move` starts an instance here anyway)")
+            }
             Self::NoReplica => f.write_str("its instance there is not ready"),
             Self::OutdatedInstance(node) => write!(f, "the instance on {node} has yet to restart as a replica"),
             Self::Lag(node) => write!(f, "its instance there lacks data of the one on {node}"),
@@ -129,7 +134,8 @@ impl Placer<'_> {
         if let Some(ticket) = service.ticket.as_ref().filter(|ticket| !self.has_ticket(service, ticket, host)) {
             return Some(Obstacle::Ticket(ticket.clone()));
         }
-        if !placement.allows(&host.name) {
+        let is_former_host = self.facts.former_hosts.get(&service.name) == Some(&host.name);
+        if !placement.allows(&host.name) && !is_former_host {
             return Some(Obstacle::Unlisted);
         }
         if host.leaving {
@@ -153,11 +159,16 @@ impl Placer<'_> {
         if let Some(reason) = self.facts.site_obstacles.get(&(service.name.clone(), host.name.clone())) {
             return Some(Obstacle::Site(reason.clone()));
         }
-        if let Some(obstacle) = self.unmet_need(service, host) {
+        if let Some(obstacle) = self.unmet_need(service, host)
+            && !(is_former_host && matches!(obstacle, Obstacle::Label(_)))
+        {
             return Some(obstacle);
         }
         if self.is_placed_on(&service.name, host) {
             return Some(Obstacle::Occupied);
+        }
+        if !is_former_host && self.lacks_data(service, slots, host) {
+            return Some(Obstacle::NoData);
         }
         let is_retained = |with| service.name.is_role() && self.facts.retained_replicas.get(with) == Some(&host.name);
         if let Some(with) = placement.with.as_ref().filter(|with| !self.is_placed_on(with, host) && !is_retained(*with))
@@ -180,6 +191,19 @@ impl Placer<'_> {
                 self.missing_requirement(service).map(|dependency| Obstacle::MissingRequirement(dependency.clone()))
             })
             .or_else(|| self.awaited_proof(service))
+    }
+
+    /// Returns whether all remaining instances belong to nodes with data, and no operator has chosen this other one.
+    fn lacks_data(&self, service: &Service, slots: &[Slot], host: &PlacementHost) -> bool {
+        let (Some(nodes), Count::Exactly(count)) = (self.facts.data_nodes.get(&service.name), service.placement.count)
+        else {
+            return false;
+        };
+        let others = self.assigned.get(&service.name).into_iter().flatten().filter(|node| !nodes.contains(**node));
+        !nodes.contains(&host.name)
+            && nodes.len() + others.count() >= count as usize
+            && !self.is_running_on(&service.name, host)
+            && slots.iter().all(|slot| self.facts.moves.get(slot) != Some(&host.name))
     }
 
     /// Returns whether a service runs beside an earlier member of its group that maintenance keeps on the node (U9).

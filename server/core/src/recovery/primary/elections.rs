@@ -60,7 +60,7 @@ impl Primary {
                 self.roles.elections.insert(replicas, election);
             }
         }
-        self.suspend_drains();
+        self.update_suspensions();
         self.end_failed_handovers();
         self.end_switchovers();
     }
@@ -88,11 +88,7 @@ impl Primary {
                 && of_service(&self.placement.units, replicas).any(|(_, at)| at == node)
         };
         let has_better = others.any(|node| self.last_score(replicas, rules, node) > own)
-            || self
-                .roles
-                .suspended_drains
-                .get(&election.slot.service)
-                .is_some_and(|node| !election.active.contains(node))
+            || self.roles.suspensions.get(&election.slot.service).is_some_and(|node| !election.active.contains(node))
             || self.roles.last_holders.get(&election.slot.service).is_some_and(may_return);
         rules.has_score_command && !is_forced && has_better
     }

@@ -5,7 +5,7 @@ use alloc::{collections::BTreeSet, format, string::String, sync::Arc, vec, vec::
 
 use super::Primary;
 use crate::{
-    recovery::placement::{PlacementFacts, of_service},
+    recovery::placement::{Obstacle, PlacementFacts, of_service},
     types::{
         NodeName, ServiceName, Slot,
         service::{RoleRules, Service, Units},
@@ -19,6 +19,8 @@ pub(super) struct FailedHandover {
     replica: (Slot, NodeName),
     /// The score that another replica must reach before the next attempt.
     score: i64,
+    /// Whether the role can return to the replica. If not, the replica stops, and the best other one is promoted.
+    can_return: bool,
 }
 
 impl Primary {
@@ -69,7 +71,7 @@ impl Primary {
         let Some((replicas, rules)) = scored else { return };
         let found = self.units_in(replicas, &[UnitState::Ready]).filter_map(|(unit, node)| {
             let score = self.last_score(replicas, rules, node).filter(|_| filter(self, unit, node))?;
-            Some(FailedHandover { replica: (unit.slot.clone(), node.clone()), score })
+            Some(FailedHandover { replica: (unit.slot.clone(), node.clone()), score, can_return: true })
         });
         let best = found.filter(|handover| self.is_still_needed(role, handover)).max_by_key(|handover| handover.score);
         if let Some(handover) = best {
@@ -86,15 +88,14 @@ impl Primary {
         let (slot, node) = &handover.replica;
         let has_data = |other: &NodeName| other != node && self.score(replicas, rules, other) >= Some(handover.score);
         self.unit(slot, node).is_some_and(|unit| unit.state == UnitState::Ready)
-            && !self.due_units(&handover.replica).is_empty()
+            && (self.catalog.drained.contains_key(node) || !self.due_units(&handover.replica).is_empty())
             && self.promoted_nodes(role).iter().all(|holder| holder == node)
-            && self.score(replicas, rules, node).is_none_or(|score| score >= 0)
             && !self.must_evacuate(&self.members[node])
             && !self.active_nodes(replicas).iter().any(has_data)
     }
 
     /// Returns the instances that are due to stop, among a replica and all that it requires on its node.
-    fn due_units(&self, (replica, node): &(Slot, NodeName)) -> Units {
+    pub(super) fn due_units(&self, (replica, node): &(Slot, NodeName)) -> Units {
         let (mut pending, mut seen, mut due) = (vec![&replica.service], BTreeSet::new(), Units::new());
         while let Some(name) = pending.pop() {
             for (unit, _) in self.units_in(name, &[UnitState::Ready]).filter(|(_, at)| *at == node) {
@@ -116,12 +117,13 @@ impl Primary {
     }
 
     fn retained_replicas(&self) -> impl Iterator<Item = (&ServiceName, &(Slot, NodeName))> {
-        self.roles.failed_handovers.iter().map(|(role, handover)| (role, &handover.replica))
+        let all = self.roles.failed_handovers.iter().filter(|(_, handover)| handover.can_return);
+        all.map(|(role, handover)| (role, &handover.replica))
     }
 
     /// Returns the only node that may have a role after its failed handover.
     pub(super) fn retained_node(&self, role: &ServiceName) -> Option<&NodeName> {
-        self.roles.failed_handovers.get(role).map(|handover| &handover.replica.1)
+        self.roles.failed_handovers.get(role).filter(|handover| handover.can_return).map(|handover| &handover.replica.1)
     }
 
     /// Returns whether an instance runs on after a failed handover.
@@ -140,6 +142,16 @@ impl Primary {
 
     /// Halts the changes of the replicas whose roles have returned, and of their requirements. Runs after placement.
     pub(super) fn halt_failed_handovers(&mut self) {
+        let retained = self.retained_replicas().count();
+        for (role, FailedHandover { replica: (_, node), can_return, .. }) in &mut self.roles.failed_handovers {
+            let obstacles = self.placement.unplaced.range(Slot::all_of(role)).flat_map(|(_, all)| all.iter());
+            let mut own = obstacles.filter(|(at, _)| at == node);
+            *can_return &= of_service(&self.placement.units, role).any(|(_, at)| at == node)
+                || own.any(|(_, obstacle)| matches!(obstacle, Obstacle::NoScore | Obstacle::TooFewReplicas { .. }));
+        }
+        if self.retained_replicas().count() < retained {
+            self.update_placement();
+        }
         for (slot, node) in Vec::from_iter(self.retained_replicas().flat_map(|(_, replica)| self.due_units(replica))) {
             self.rollouts.halted.insert(slot.service.clone(), slot.clone());
             self.rollouts.queued.insert((slot, node));

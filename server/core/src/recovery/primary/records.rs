@@ -22,7 +22,8 @@ impl Primary {
         self.unrecorded_task()
             .map(|(finished, version)| ChangeKind::Finished { finished, version })
             .or_else(maintenance)
-            .or_else(|| self.drain_record_change())
+            .or_else(|| self.handover_record_change())
+            .or_else(|| self.data_record_change())
     }
 
     /// Returns an instance in maintenance that lacks its record (true), or a record without such an instance (false).

@@ -41,8 +41,10 @@ pub(super) struct Roles {
     pub(super) last_holders: BTreeMap<ServiceName, (NodeName, i64)>,
     /// The failed handover of each role.
     pub(super) failed_handovers: BTreeMap<ServiceName, FailedHandover>,
-    /// The roles whose best replica starts again on a drained node, with that node.
-    pub(super) suspended_drains: BTreeMap<ServiceName, NodeName>,
+    /// The node of each role's unfinished handover. Its record may be on its way.
+    pub(super) handover_nodes: BTreeMap<ServiceName, Option<NodeName>>,
+    /// The roles whose best replica starts again despite a change, with its node.
+    pub(super) suspensions: BTreeMap<ServiceName, NodeName>,
     /// The roles that have moved for their followers, each with the time before which it does not do so again.
     pub(super) pauses: BTreeMap<Slot, Instant>,
     /// The promoted nodes of each role, and the time until which its dependents wait for notifications.
@@ -148,7 +150,8 @@ impl Primary {
     pub(super) fn add_role_facts(&self, facts: &mut PlacementFacts) {
         facts.moves.extend(self.roles.switchovers.iter().map(|(slot, moving)| (slot.clone(), moving.to.clone())));
         self.add_handover_facts(facts);
-        self.add_drain_facts(facts);
+        self.add_suspension_facts(facts);
+        self.add_data_facts(facts);
         for (role, replicas, rules) in self.all_roles() {
             let eligibility = self.eligibility(&role.name, replicas, rules).into_iter();
             facts.eligibility.extend(eligibility.map(|(node, fitness)| ((role.name.clone(), node), fitness)));
@@ -177,6 +180,7 @@ impl Primary {
         // An instance from before the service had a role may accept writes, and has no score.
         let mut live = self.units_in(replicas, &[UnitState::Starting, UnitState::Ready, UnitState::Stopping]);
         let outdated = live.find(|(unit, node)| unit.version != 0 && self.replica(replicas, node).is_none());
+        let best = self.retained_node(role).or_else(|| self.awaited_node(role, replicas));
         let mut all = BTreeMap::new();
         let is_staying = |(unit, node): &(&UnitReport, &NodeName)| {
             active.contains(*node) && !self.roles.ending.contains(&(unit.slot.clone(), (*node).clone()))
@@ -186,7 +190,7 @@ impl Primary {
                 _ if let Some((_, other)) = outdated => Eligibility::Barred(Obstacle::OutdatedInstance(other.clone())),
                 None => Eligibility::Barred(Obstacle::NoScore),
                 Some(score @ ..0) => Eligibility::Barred(Obstacle::NegativeScore(score)),
-                _ if let Some(best) = self.retained_node(role).filter(|best| *best != node) => {
+                _ if let Some(best) = best.filter(|best| *best != node && !is_forced(node)) => {
                     Eligibility::Barred(Obstacle::Lag(best.clone()))
                 }
                 Some(score) if has_enough || is_forced(node) => Eligibility::Score(score),

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::{
+    database::attributes::AttributeKey,
     recovery::{ObservedRole, Switchover, instance_path},
     types::service::{Promotion, RoleRules},
 };
@@ -32,6 +33,12 @@ impl Cluster {
         cluster
     }
 
+    fn add_spare(&mut self) {
+        self.up.insert(node("n4"));
+        self.nodes.insert(node("n4"), new_recovery(&node("n4")));
+        self.run_transition();
+    }
+
     fn replica_on(&self, host: &str) -> Option<Slot> {
         let mut slots = self.running.keys().filter(|(at, _)| *at == node(host)).map(|(_, slot)| slot);
         slots.find(|slot| slot.service == name("db")).cloned()
@@ -40,7 +47,7 @@ impl Cluster {
     /// Advances time, while the replicas report these scores and answer their notifications.
     fn run_with_scores(&mut self, scores: [i64; 3], seconds: u32) {
         for _ in 0..seconds * 10 {
-            for (host, score) in NODES.into_iter().zip(scores) {
+            for (host, score) in NODES.into_iter().zip(scores).chain([("n4", 0)]) {
                 if let Some(slot) = self.replica_on(host) {
                     self.report_fact(&node(host), &slot, ProcessEventKind::Score((score != FAILS).then_some(score)));
                 }
@@ -62,6 +69,17 @@ impl Cluster {
     fn take_promotions(&mut self) -> Vec<String> {
         self.take_log().iter().filter_map(|line| Some(line.strip_suffix(": start db:promoted")?.into())).collect()
     }
+}
+
+fn crash(cluster: &mut Cluster) {
+    cluster.end_process(&node("n1"), &cluster.replica_on("n1").unwrap(), "killed");
+}
+
+fn power_failure(cluster: &mut Cluster) {
+    cluster.running.clear();
+    cluster.names.clear();
+    cluster.nodes.extend(cluster.up.iter().map(|host| (host.clone(), new_recovery(host))));
+    cluster.run_transition();
 }
 
 fn drain(cluster: &mut Cluster) {
@@ -224,24 +242,110 @@ fn p4_handover_outlasts_a_failing_score_command() {
 
 #[test]
 fn p4_best_replica_restarts_while_its_drain_waits() {
-    let crash = |cluster: &mut Cluster| cluster.end_process(&node("n1"), &cluster.replica_on("n1").unwrap(), "killed");
-    let power_failure = |cluster: &mut Cluster| {
-        NODES.into_iter().for_each(|host| cluster.kill_node(host));
-        cluster.names.clear();
-        cluster.up.extend(NODES.map(node));
-        cluster.nodes.extend(NODES.map(|host| (node(host), new_recovery(&node(host)))));
-        cluster.run_transition();
-    };
-    for fault in [crash, power_failure] {
+    for (seconds, fault) in [crash, power_failure].into_iter().flat_map(|fault| [(2, fault), (20, fault)]) {
         let mut cluster = Cluster::with_role();
         drain(&mut cluster);
-        cluster.run_with_scores([9, 5, 5], 20);
+        cluster.run_with_scores([9, 5, 5], seconds);
+        cluster.take_log();
         fault(&mut cluster);
         cluster.run_with_scores([9, 5, 5], 60);
         assert_eq!(cluster.host("vip").as_deref(), Some("n1"), "{:?}", cluster.log);
-        assert!(cluster.take_promotions().iter().all(|host| host == "n1"));
+        assert_eq!(cluster.take_promotions(), ["n1"]);
         cluster.run_with_scores([9, 5, 9], 10);
         assert_eq!((cluster.take_promotions(), cluster.replica_on("n1")), (vec!["n3".into()], None));
-        assert_eq!(cluster.catalog.attributes.iter().count(), 0);
+        assert_eq!(cluster.catalog.attributes.value(&AttributeKey::handover(&name("db"))), None);
+    }
+}
+
+#[test]
+fn second_holder_follows_only_after_its_demotion() {
+    let mut database = database(3);
+    let Promotion::Replicas(role) = &mut database.promotion else { panic!("it has a role") };
+    Arc::make_mut(role).placement.count = Count::Exactly(2);
+    let mut cluster = Cluster::new(&NODES, vec![database]);
+    cluster.run_with_scores([9, 9, 5], 5);
+    cluster.take_log();
+    cluster.slow_stops.insert("db:promoted".into());
+    drain(&mut cluster);
+    cluster.run_with_scores([9, 9, 9], 2);
+    assert!(cluster.log.iter().any(|line| line.starts_with("n1: stop db:promoted")), "{:?}", cluster.log);
+    assert!(!cluster.log.contains(&"n1: follow".into()), "{:?}", cluster.log);
+}
+
+#[test]
+fn p4_service_stops_and_starts_while_its_drain_waits() {
+    let mut cluster = Cluster::with_role();
+    drain(&mut cluster);
+    cluster.run_with_scores([9, 5, 5], 20);
+    cluster.edit(vec![Edit::SetIntent(name("db"), Some(Intent::Stopped))]);
+    cluster.run_with_scores([9, 5, 5], 5);
+    assert!(cluster.running.is_empty());
+    cluster.edit(vec![Edit::SetIntent(name("db"), None)]);
+    cluster.run_with_scores([9, 5, 5], 30);
+    assert!(cluster.take_promotions().iter().all(|host| host == "n1"));
+    assert_eq!(cluster.host("vip").as_deref(), Some("n1"));
+    cluster.run_with_scores([-1, 6, 5], 30);
+    assert_eq!(cluster.take_promotions(), ["n2"], "a negative score ends the wait");
+}
+
+#[test]
+fn p4_only_an_operator_starts_a_replica_on_a_node_without_data() {
+    let loss = |cluster: &mut Cluster| {
+        cluster.kill_node("n1");
+        cluster.run_transition();
+    };
+    for fault in [drain, loss] {
+        let mut cluster = Cluster::with_role();
+        let slot = cluster.replica_on("n1").unwrap();
+        cluster.add_spare();
+        fault(&mut cluster);
+        cluster.run_with_scores([9, 9, 5], 20);
+        assert_eq!((cluster.replica_on("n1"), cluster.replica_on("n4")), (None, None));
+        assert_eq!((cluster.host("vip").as_deref(), cluster.stage()), (Some("n2"), Stage::Recovered));
+        cluster.direct(Directive::Move(slot.clone(), node("n4"))).unwrap();
+        cluster.run_with_scores([9, 9, 5], 5);
+        assert_eq!(cluster.replica_on("n4"), Some(slot));
+        assert_eq!(cluster.catalog.attributes.value(&AttributeKey::data_nodes(&name("db"))), Some("n2 n3 n4"));
+    }
+}
+
+#[test]
+fn drain_of_all_nodes_stops_all_replicas() {
+    let mut cluster = Cluster::with_role();
+    cluster.run_with_scores([9, 9, 9], 1);
+    cluster.edit(NODES.map(|host| Edit::Drain(node(host), Some(String::new()))).into());
+    cluster.run_with_scores([9, 9, 9], 30);
+    assert!(cluster.running.is_empty(), "{:?}", cluster.log);
+}
+
+#[test]
+fn p4_lagging_replicas_wait_for_the_slow_restart_of_a_holder_in_any_change() {
+    let changes: [fn(&mut Cluster); 5] = [
+        drain,
+        |cluster| cluster.direct(Directive::Restart(name("db"))).unwrap(),
+        |cluster| cluster.edit(vec![Edit::UpdateInPlace(database(2).into())]),
+        |cluster| cluster.direct(Directive::Move(cluster.replica_on("n1").unwrap(), node("n4"))).unwrap(),
+        |cluster| {
+            let mut database = database(3);
+            database.placement.preferred = ["n2", "n3", "n4"].map(node).into();
+            database.placement.only_preferred = true;
+            cluster.edit(vec![Edit::UpdateInPlace(database.into())]);
+        },
+    ];
+    for (number, change) in changes.into_iter().enumerate() {
+        for fault in [crash, power_failure] {
+            let mut cluster = Cluster::with_role();
+            cluster.add_spare();
+            change(&mut cluster);
+            cluster.run_with_scores([9, 5, 5], 20);
+            cluster.hangs.insert((node("n1"), "db".into()));
+            fault(&mut cluster);
+            cluster.run_with_scores([9, 5, 5], 8);
+            let slot = cluster.replica_on("n1").unwrap_or_else(|| panic!("change {number}: {:?}", cluster.log));
+            cluster.mark_ready(&node("n1"), &slot);
+            cluster.run_with_scores([9, 5, 5], 20);
+            assert_eq!(cluster.host("vip").as_deref(), Some("n1"), "change {number}: {:?}", cluster.log);
+            assert!(cluster.take_promotions().iter().all(|host| host == "n1"), "change {number}");
+        }
     }
 }
