@@ -64,6 +64,10 @@ async fn power_off(caller: &Caller, node: NodeName, level: u32) -> Result<(), Ap
         DepartureVerdict::KeepsQuorum(_) if config.nodes().into_iter().any(is_absent) => {
             ("absent", "all nodes with a fence agent must be members, so that the test notices a wrong one going off")
         }
+        // A test cannot wait for lagging replicas, and a switchover can (P4).
+        DepartureVerdict::KeepsQuorum(_) if is_promoted(caller, &target.name).await? => {
+            ("promoted", "the node has a promoted role: move it first, with `quorate service switchover` or a drain")
+        }
         DepartureVerdict::KeepsQuorum(_) => {
             caller.change_fencing(database.epoch, vec![FenceChange::BeginTest(target.clone(), level)]).await?;
             if caller.latest_database().await?.rules.catalog.fencing.test_targets.iter().all(|tested| *tested == target)
@@ -80,6 +84,11 @@ async fn power_off(caller: &Caller, node: NodeName, level: u32) -> Result<(), Ap
         }
     };
     Err(ApiError::ClusterState { state, text })
+}
+
+async fn is_promoted(caller: &Caller, node: &NodeName) -> Result<bool, ApiError> {
+    let replicas = caller.recovery_status().await?.replicas;
+    Ok(replicas.iter().any(|replica| replica.promoted && replica.node_name == node.as_str()))
 }
 
 async fn confirm(caller: &Caller, request: ConfirmFencedRequest) -> Result<Vec<String>, ApiError> {

@@ -56,7 +56,7 @@ impl RecoveryRpc {
             Action::Maintain(args) => {
                 let scope = self.existing_scope(&args).await?;
                 let cause = check_reason("action.maintain.reason", args.reason)?;
-                if self.status().await.is_ok_and(|status| status.shutting_down) {
+                if self.0.recovery_status().await.is_ok_and(|status| status.shutting_down) {
                     return Err(ApiError::ClusterState { state: "shutdown", text: "the cluster is shutting down" });
                 }
                 let revision = self.maintain(&scope, Some(cause)).await?;
@@ -136,7 +136,7 @@ impl RecoveryRpc {
         if catalog.in_maintenance.is_empty() {
             return Ok(false);
         }
-        let instances = self.status().await?.instances;
+        let instances = self.0.recovery_status().await?.instances;
         let live = instances.iter().filter(|instance| instance.state() != InstanceState::Failed);
         let is_empty_node = |scope: &Scope| matches!(scope, Scope::Node(node) if live.clone().all(|instance| instance.node_name != node.as_str()));
         Ok(!catalog.unsupervised.is_empty() || !catalog.in_maintenance.keys().all(is_empty_node))

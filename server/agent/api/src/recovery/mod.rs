@@ -40,7 +40,6 @@ use super::shared::{
     context::{Caller, Handlers, RpcResult, RpcStream},
     error::ApiError,
     page::{self, PageTokens},
-    recovery_monitor,
     watch::stream,
 };
 
@@ -130,14 +129,6 @@ impl RecoveryRpc {
     }
 
     /// Returns the state of recovery.
-    async fn status(&self) -> Result<v1::Recovery, ApiError> {
-        match self.0.request_leader(RecoveryRequest::StatusAfter(0)).await? {
-            RecoveryResponse::Status(status) => recovery_monitor::decode_recovery(&status.recovery)
-                .map_err(|_| ApiError::Internal("unreadable recovery status from the leader")),
-            _ => Err(ApiError::Internal("unexpected response from the recovery leader")),
-        }
-    }
-
     async fn explain(&self, request: ExplainRecoveryRequest) -> Result<ExplainRecoveryResponse, ApiError> {
         for (field, names) in [("failed_nodes", &request.failed_nodes), ("drained_nodes", &request.drained_nodes)] {
             self.check_members(field, names)?;
@@ -209,7 +200,7 @@ impl RecoveryService for Handlers {
 
     async fn get_recovery(&self, request: Request<GetRecoveryRequest>) -> RpcResult<GetRecoveryResponse> {
         let call = RecoveryRpc::of(&request)?;
-        let recovery = Some(call.status().await?);
+        let recovery = Some(call.0.recovery_status().await?);
         Ok(Response::new(GetRecoveryResponse { header: call.0.header(), recovery }))
     }
 

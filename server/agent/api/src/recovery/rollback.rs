@@ -33,7 +33,7 @@ impl RecoveryRpc {
         if retained.is_empty() {
             return Ok(());
         }
-        let instances = match self.status().await {
+        let instances = match self.0.recovery_status().await {
             // A dry run needs no quorum.
             Err(ApiError::QuorumLost) if is_dry_run => return Ok(()),
             status => status?.instances,

@@ -23,6 +23,7 @@ mod probes;
 pub mod quorum;
 pub mod reasons;
 pub mod recovery_monitor;
+mod recovery_status;
 pub mod relay;
 pub mod request;
 pub mod retry;
