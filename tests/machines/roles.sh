@@ -76,6 +76,37 @@ END
   KIND=stateful await has_roles n2 n1 n3
 }
 
+test_role_fails_over_although_the_resource_agent_hangs() {
+  install /dev/stdin "$R/ocf/resource.d/lab/Hanging" <<'END'
+#!/bin/sh
+[ ! -e /run/hang ] || exec sleep 1000
+exec /usr/lib/ocf/resource.d/pacemaker/Stateful "$1"
+END
+  start_cluster
+  apply <<<"[services.db]
+    ocf.agent = 'lab:Hanging'
+    placement.instances = 3
+    promoted = { preferred = ['n1'], demote_timeout = '6s' }"
+  KIND=stateful await has_roles n1 n2 n3
+  on n1 sh -c 'touch /run/hang'
+  q service switchover db --to n2
+  await stateful_is_primary n2
+}
+
+test_slow_stops_of_a_role_and_its_replica_end_after_a_killed_agent() {
+  install /dev/stdin "$R/ocf/resource.d/lab/Slow" <<'END'
+#!/bin/sh
+case $1 in demote | stop) sleep 3 ;; esac
+exec /usr/lib/ocf/resource.d/pacemaker/Stateful "$1"
+END
+  start_cluster
+  apply <<<"services.db = { ocf.agent = 'lab:Slow', fencing = 'required', placement.instances = 3, promoted.preferred = ['n1'] }"
+  KIND=stateful await has_roles n1 n2 n3
+  signal_agent n1 KILL
+  AT=n2 REPLICAS=2 await promoted_on db 'n[23]'
+  not stateful_is_primary n1
+}
+
 test_drain_with_fencing_waits_for_a_replica_with_the_data() {
   start_cluster
   echo 9 >"$R/n1.score" && echo 5 | tee "$R"/n{2,3}.score
@@ -87,6 +118,8 @@ test_drain_with_fencing_waits_for_a_replica_with_the_data() {
     promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'cat $R/\$QUORATE_NODE.score'], min_ready = 2 }"
   exits 10 'on n1' q drain n1 --reason test --wait=90s
   await promoted_on db n1
+  pdu a | q fence apply - --yes
+  await says 'has a promoted role' q fence test n1 --power-off --yes
   echo 9 >"$R/n3.score"
   REPLICAS=2 await promoted_on db n3
 }
@@ -133,4 +166,44 @@ test_postgres_keeps_confirmed_rows() {
   end_switchover() { await q attribute set timeline-pg '20 n9'; }
   run_steps switchover power_failure
   (($(awk '$1 == "direct" { last = $3 } END { print "0x" last }' "$R/writes") > 20))
+}
+
+# shellcheck source=/dev/null
+test_postgres_returns_after_fencing() {
+  export EXAMPLE=$HERE/../examples/postgres
+  for file in "$EXAMPLE"/{database,steps,fencing}.sh; do source "$file"; done
+  run_steps lost_machine
+}
+
+# shellcheck source=/dev/null
+test_postgres_that_has_diverged_confirms_only_rows_that_it_has() {
+  local old new other
+  export EXAMPLE=$HERE/../examples/postgres
+  for file in "$EXAMPLE"/{database,quorate}.sh; do source "$file"; done
+  promoted() { q -o json recovery | jq -er '.recovery.replicas[] | select(.promoted).node_name'; }
+  prepare_machines
+  set_up
+  await promoted_on pg .
+  old=$(promoted)
+  await sql "$old" 'create table if not exists t (i int); insert into t values (0)'
+  on "$old" nft 'table ip lag { chain o { type filter hook output priority 0; tcp sport 5432 drop; }; }'
+  sql "$old" 'set synchronous_commit = local; insert into t select generate_series(1, 50000)'
+  cable "$old" down
+  on "$old" nft delete table ip lag
+  lose "$old"
+  AT=$(others "$old" | sed -n 1p)
+  REPLICAS=2 await promoted_on pg "n[^${old#n}]"
+  new=$(promoted) && other=$(others "$old" | grep -v "$new")
+  await sql "$new" 'insert into t values (0)'
+
+  # The former primary starts while there is no primary, and becomes the only replica.
+  q service stop pg --wait=90s
+  cable "$old" up
+  power "$old" on
+  await has_members 3
+  await q drain "$new" --reason test
+  q service start pg
+  await sql "$other" 'insert into t values (-1)'
+  says '^t$' sql "$other" 'select flush_lsn <= sent_lsn from pg_stat_replication'
+  await says '^-1.0$' sql "$old" 'select min(i), max(i) from t'
 }

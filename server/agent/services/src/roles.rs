@@ -7,6 +7,7 @@
 //! ```
 
 mod notification;
+mod postgres;
 pub(crate) mod replica;
 pub mod role;
 pub mod sequence;

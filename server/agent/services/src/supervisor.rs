@@ -283,7 +283,7 @@ impl Supervisor {
                     end_request.zip(self.env.reporter.as_ref()).and_then(|(request, reporter)| reporter.hook(&request));
                 let context = InstanceContext {
                     promoted_nodes: Vec::from_iter(promoted.iter().map(NodeName::as_str)).join(" "),
-                    ..self.context(&service, &slot, epoch, token, requires_fencing)
+                    ..self.prepare_context(&service, &slot, epoch, token, requires_fencing)
                 };
                 let start = StartInputs { hook, ..self.new_start(context, record) };
                 let (unit, inputs) = self.register_unit(slot, run, service, right, Some(&start.key));
@@ -301,7 +301,7 @@ impl Supervisor {
                     fencing_file::create(&self.folder(&slot));
                 }
                 let record = Record::new(&slot, run, service.version, 0, 0, &service.body);
-                let context = self.context(&service, &slot, Epoch(0), None, requires_fencing);
+                let context = self.prepare_context(&service, &slot, Epoch(0), None, requires_fencing);
                 let start = self.new_start(context, record);
                 tokio::spawn(self.register_unit(slot, run, service, right, None).0.stop_stray(start));
             }
@@ -333,7 +333,7 @@ impl Supervisor {
     }
 
     /// Returns the context of an instance, and installs the stand-ins if it needs them.
-    fn context(
+    fn prepare_context(
         &self,
         service: &Service,
         slot: &Slot,
@@ -398,7 +398,7 @@ impl Supervisor {
     fn probe(&mut self, service: Arc<Service>, is_retry: bool, requires_fencing: bool) {
         let slot = Slot { service: service.name.clone(), index: 0 };
         self.watch_secrets(slot.clone(), service.clone());
-        let context = self.context(&service, &slot, Epoch(0), None, requires_fencing);
+        let context = self.prepare_context(&service, &slot, Epoch(0), None, requires_fencing);
         let (probes, users, events) = (self.probe_slots.clone(), self.env.users.clone(), self.events.clone());
         let root = self.env.root.clone();
         tokio::spawn(async move {

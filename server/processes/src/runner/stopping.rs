@@ -202,6 +202,10 @@ impl Machine {
         let Phase::Stopping(stopping) = &mut self.phase else { return };
         stopping.was_confirmed = was_confirmed;
         match stopping.timed_out.iter().find(|process| process.is_alive()).map(|process| process.pid) {
+            // The runner of a role has killed the last attempt. If the next one killed its action, neither would ever end.
+            None if self.actions.is_running() => {
+                stopping.stage = Stage::RetryKill { at: Moment::now().after(RETRY_DELAY) };
+            }
             None => self.run_kill_command(kill, limit),
             Some(pid) => {
                 stopping.stage = Stage::RetryKill { at: Moment::now().after(RETRY_DELAY) };

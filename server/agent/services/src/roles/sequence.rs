@@ -11,7 +11,7 @@ use quorate_agent_definition::{ocf_roles::SequencePlan, roles::PROMOTED_VARIABLE
 use quorate_processes::kill_tree;
 use tokio::{process::Command, time::timeout};
 
-use super::notification::NodeLists;
+use super::{notification::NodeLists, postgres};
 
 const SUCCESS: u8 = 0;
 const FAILURE: u8 = 1;
@@ -61,6 +61,7 @@ fn run() -> Result<u8, String> {
     runtime.map_err(|error| error.to_string())?.block_on(async {
         match verb.as_str() {
             "start" => resource.start().await,
+            "stop" | "kill" | "release" if postgres::has_ended(&resource.plan.agent) => Ok(SUCCESS),
             "stop" => Ok(resource.stop().await),
             "kill" => Ok(resource.stop_after_kill().await),
             "demote" => Ok(resource.demote(true).await),
@@ -116,10 +117,11 @@ impl Resource {
 
     /// Stops a resource whose processes were killed. Some agents cannot stop what has crashed, and wait for ever.
     async fn stop_after_kill(&self) -> u8 {
-        match self.monitor().await {
+        let limit = self.check_timeout("stop");
+        match self.monitor_within(limit).await {
             Status::Unknown if !self.is_strict() => SUCCESS,
             Status::Failed | Status::FailedPromoted if !self.is_strict() => {
-                self.call_within("stop", BTreeMap::new(), self.timeout("monitor")).await;
+                self.call_within("stop", BTreeMap::new(), limit).await;
                 SUCCESS
             }
             status => self.stop_running(status).await,
@@ -144,7 +146,7 @@ impl Resource {
 
     /// Confirms that a resource whose processes were killed is not promoted. Its role may lie outside of processes.
     async fn release(&self) -> u8 {
-        match self.monitor().await {
+        match self.monitor_within(self.check_timeout("demote")).await {
             Status::Stopped | Status::Unpromoted => SUCCESS,
             Status::Failed | Status::FailedPromoted | Status::Unknown if !self.is_strict() => SUCCESS,
             _ if self.demote(false).await == SUCCESS => SUCCESS,
@@ -161,8 +163,18 @@ impl Resource {
         self.plan.is_storage || env::var_os(quorate_systemd::FENCING_FILE).is_some_and(|path| Path::new(&path).exists())
     }
 
+    /// Returns the time for an action that may hang after a kill. Its sequence has only the time of the action `whole`.
+    fn check_timeout(&self, whole: &str) -> Duration {
+        let limit = self.timeout("monitor");
+        if self.is_strict() { limit } else { limit.min(self.timeout(whole) / 2) }
+    }
+
     async fn monitor(&self) -> Status {
-        match self.call("monitor", BTreeMap::new()).await {
+        self.monitor_within(self.timeout("monitor")).await
+    }
+
+    async fn monitor_within(&self, limit: Duration) -> Status {
+        match self.call_within("monitor", BTreeMap::new(), limit).await {
             Some(SUCCESS | 190) => Status::Unpromoted,
             Some(NOT_RUNNING) => Status::Stopped,
             Some(8 | 191) => Status::Promoted,

@@ -1,0 +1,59 @@
+//! Checks whether a PostgreSQL server has ended. The resource agent `pgsqlms` cannot confirm that after a crash: its
+//! `stop` fails, and its `monitor` may wait for ever.
+
+use std::{env, fs, io, os::unix::fs::MetadataExt as _, path::Path};
+
+/// The default of the resource agent's parameter `pgdata`.
+const DEFAULT_FOLDER: &str = "/var/lib/pgsql/data";
+
+/// Returns whether a resource agent is `pgsqlms`, and its server certainly has no process, whoever has started it.
+pub(super) fn has_ended(agent: &str) -> bool {
+    let parameter = |name: &str| env::var(format!("OCF_RESKEY_{name}")).ok().filter(|value| !value.is_empty());
+    let folder = parameter("datadir").or_else(|| parameter("pgdata")).unwrap_or_else(|| DEFAULT_FOLDER.to_owned());
+    Path::new(agent).ends_with("pgsqlms") && has_server(Path::new(&folder)).is_ok_and(|has_server| !has_server)
+}
+
+/// Returns whether a server may use a data folder. All its processes have that as their working folder.
+fn has_server(folder: &Path) -> io::Result<bool> {
+    let identity = |path: &Path| fs::metadata(path).map(|found| (found.dev(), found.ino()));
+    // If the folder is wrong or missing, any server counts.
+    let data = identity(folder).ok().filter(|_| folder.join("PG_VERSION").exists());
+    for process in fs::read_dir("/proc")? {
+        let process = process?.path();
+        let name = fs::read_to_string(process.join("comm")).unwrap_or_default();
+        if name.contains("postgres") || name.contains("postmaster") {
+            match identity(&process.join("cwd")) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                Ok(other) if data.is_some_and(|data| data != other) => {}
+                _ => return Ok(true),
+            }
+        }
+    }
+    Ok(false)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{
+        io::Read as _,
+        os::unix::fs::symlink,
+        process::{Command, Stdio},
+    };
+
+    use super::*;
+
+    #[test]
+    fn p1_server_that_no_runner_has_started_is_found() {
+        let folder = tempfile::tempdir().unwrap();
+        let (folder, program) = (folder.path(), folder.path().join("postgres"));
+        fs::write(folder.join("PG_VERSION"), "15").unwrap();
+        symlink("/bin/sh", &program).unwrap();
+        let mut command = Command::new(program);
+        command.args(["-c", "echo; read line"]).current_dir(folder).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut server = command.spawn().unwrap();
+        server.stdout.take().unwrap().read_exact(&mut [0]).unwrap();
+        assert!(has_server(folder).unwrap());
+        assert!(has_server(&folder.join("wrong")).unwrap());
+        server.wait().unwrap();
+    }
+}
