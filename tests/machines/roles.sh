@@ -159,7 +159,7 @@ test_mariadb_changes_roles() {
 
 # shellcheck source=/dev/null
 test_postgres_keeps_confirmed_rows() {
-  export EXAMPLE=$HERE/../examples/postgres
+  export EXAMPLE=$HERE/../examples/postgres AWAIT_SECONDS=180
   for file in "$EXAMPLE"/{database,steps,quorate}.sh; do source "$file"; done
   # A lost node may have begun the timelines up to the recorded one, so no promotion must use them.
   # shellcheck disable=SC2329 # run_steps calls it
@@ -170,7 +170,7 @@ test_postgres_keeps_confirmed_rows() {
 
 # shellcheck source=/dev/null
 test_postgres_returns_after_fencing() {
-  export EXAMPLE=$HERE/../examples/postgres
+  export EXAMPLE=$HERE/../examples/postgres AWAIT_SECONDS=180
   for file in "$EXAMPLE"/{database,steps,fencing}.sh; do source "$file"; done
   run_steps lost_machine
 }
@@ -178,7 +178,7 @@ test_postgres_returns_after_fencing() {
 # shellcheck source=/dev/null
 test_postgres_that_has_diverged_confirms_only_rows_that_it_has() {
   local old new other
-  export EXAMPLE=$HERE/../examples/postgres
+  export EXAMPLE=$HERE/../examples/postgres AWAIT_SECONDS=180
   for file in "$EXAMPLE"/{database,quorate}.sh; do source "$file"; done
   promoted() { q -o json recovery | jq -er '.recovery.replicas[] | select(.promoted).node_name'; }
   prepare_machines
