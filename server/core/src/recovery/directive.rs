@@ -43,7 +43,7 @@ pub enum DirectiveError {
     WouldReturn,
     /// The instance stays with the first member of its group, which is this service.
     Follows(ServiceName),
-    /// The role cannot move, for this reason.
+    /// The role or its replica cannot move, for this reason.
     NoSwitchover(String),
 }
 

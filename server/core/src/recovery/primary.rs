@@ -381,7 +381,7 @@ impl Primary {
         self.update_duties(&ending);
         self.update_suspects();
         self.update_roles(now, &ending);
-        self.update_handover_nodes(now);
+        self.update_handover_records(now);
         let (ending, stop_time) = (self.plan_stops(ending), self.stop_time());
         let orders: Vec<_> =
             self.members.keys().map(|name| (name.clone(), self.orders_for(name, &ending, stop_time))).collect();

@@ -384,6 +384,9 @@ impl Primary {
         if !self.catalog.is_wanted(&slot.service) {
             return Err(DirectiveError::Stopped);
         }
+        if let Some(reason) = self.replica_move_obstacle(slot, node) {
+            return Err(DirectiveError::NoSwitchover(reason));
+        }
         let (mut facts, at) = (self.facts(), (slot.clone(), node.clone()));
         facts.immobile.clear();
         facts.recent_failures.retain(|(_, at)| at != node);

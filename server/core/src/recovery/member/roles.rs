@@ -54,7 +54,10 @@ impl Member {
             }
             (replica.used_election, replica.was_promoted) = (election.id, false);
         } else if let Some(role) = service.role() {
-            if self.live_unit(&role.name).is_some() {
+            // Two replicas on one node would share their data.
+            if self.live_unit(&role.name).is_some()
+                || self.live_unit(&slot.service).is_some_and(|(other, _)| other != slot)
+            {
                 return None;
             }
             let mut promoted = self.orders.roles.get(&slot.service)?.promoted.clone();

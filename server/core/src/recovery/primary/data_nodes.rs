@@ -1,7 +1,12 @@
 //! The nodes that have the data of a service's replicas. A replica that started elsewhere would count for `min_ready`
 //! without that data. So an attribute records the nodes, and only an operator replaces one of them (P4).
 
-use alloc::{collections::BTreeSet, vec::Vec};
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    format,
+    string::String,
+    vec::Vec,
+};
 
 use super::Primary;
 use crate::{
@@ -11,7 +16,7 @@ use crate::{
     },
     recovery::placement::{PlacementFacts, of_service},
     types::{
-        NodeName,
+        NodeName, ServiceName, Slot,
         service::{Count, Service},
     },
 };
@@ -26,40 +31,84 @@ impl Primary {
         })
     }
 
-    /// Returns the recorded nodes that the definition still allows.
-    fn data_nodes(&self, service: &Service) -> BTreeSet<NodeName> {
-        let recorded = self.catalog.attributes.value(&AttributeKey::data_nodes(&service.name)).unwrap_or_default();
-        let nodes = recorded.split_whitespace().filter_map(|name| NodeName::new(name).ok());
-        nodes.filter(|node| self.is_selected(service, node)).collect()
+    /// Returns the recorded nodes, each with the id that tells it from a new machine of the same name.
+    fn recorded_nodes(&self, service: &ServiceName) -> BTreeMap<NodeName, String> {
+        let text = self.catalog.attributes.value(&AttributeKey::data_nodes(service)).unwrap_or_default();
+        let entries = text.split_whitespace().map(|entry| entry.split_once('=').unwrap_or((entry, "")));
+        entries.filter_map(|(name, id)| Some((NodeName::new(name).ok()?, id.into()))).collect()
     }
 
-    fn is_selected(&self, Service { placement, .. }: &Service, node: &NodeName) -> bool {
+    fn short_id(&self, node: &NodeName) -> String {
+        self.safety_of(node).map(|safety| format!("{:08x}", crc32fast::hash(&safety.identity.id.0))).unwrap_or_default()
+    }
+
+    /// Returns the members that take the place of a recorded node, and have yet to catch up.
+    fn replacements(&self, service: &ServiceName, count: usize) -> BTreeSet<&NodeName> {
+        let recorded = self.recorded_nodes(service);
+        let is_new =
+            |node: &&NodeName| recorded.get(*node).map_or(recorded.len() >= count, |id| *id != self.short_id(node));
+        self.members.keys().filter(is_new).collect()
+    }
+
+    /// Returns how many of these replicas count for `min_ready`. If no recorded node is missing, no other has more data.
+    pub(super) fn count_with_data(&self, service: &ServiceName, ready: &BTreeSet<&NodeName>) -> usize {
+        match self.services_with_data().find(|(other, _)| other.name == *service) {
+            Some((_, count)) if self.recorded_nodes(service).keys().any(|node| !ready.contains(node)) => {
+                ready.difference(&self.replacements(service, count)).count()
+            }
+            _ => ready.len(),
+        }
+    }
+
+    fn has_caught_up(&self, service: &Service, node: &NodeName) -> bool {
+        let Some((replicas, rules)) = service.role().and_then(|role| role.as_role()) else { return false };
+        let score = |node: &NodeName| self.score(replicas, rules, node);
+        let holder = self.promoted_nodes(&replicas.role()).iter().filter_map(score).min();
+        holder.is_some_and(|target| score(node) >= Some(if rules.has_score_command { target } else { 0 }))
+    }
+
+    pub(super) fn is_selected(&self, Service { placement, .. }: &Service, node: &NodeName) -> bool {
         let labels = self.members.get(node).map(|member| &member.host.labels);
         placement.allows(node) && labels.is_none_or(|labels| placement.selector.iter().all(|of| labels.contains(of)))
     }
 
-    /// Returns the next change of the attributes. A node is added when its replica is ready, and removed when all
-    /// replicas are ready elsewhere.
+    /// Returns the next change of the attributes. A node is added when its replica is ready, a replacement only when it has
+    /// caught up. A node is removed when it has no replica, and enough recorded ones have.
     pub(super) fn data_record_change(&self) -> Option<ChangeKind> {
-        self.services_with_data().find_map(|(service, count)| {
-            let placed = of_service(&self.placement.units, &service.name);
-            let ready: BTreeSet<_> = placed
-                .filter(|(slot, at)| self.is_ready(slot, at) && self.is_selected(service, at))
-                .map(|(_, at)| at.clone())
-                .collect();
-            let known = self.data_nodes(service);
-            let is_complete = ready.len() == count && self.is_only_on(service, &ready);
-            let nodes = if is_complete { ready } else { &known | &ready };
+        self.services_with_data().find_map(|(service @ Service { name, .. }, count)| {
+            let (known, replacements) = (self.recorded_nodes(name), self.replacements(name, count));
+            let ready = of_service(&self.placement.units, name).filter(|(slot, node)| {
+                self.is_ready(slot, node) && (!replacements.contains(node) || self.has_caught_up(service, node))
+            });
+            let ready: BTreeMap<_, _> = ready.map(|(_, node)| (node.clone(), self.short_id(node))).collect();
+            let mut nodes = known.clone();
+            if ready.len() == count && ready.keys().any(|node| self.has_caught_up(service, node)) {
+                nodes.retain(|node, _| self.replica(name, node).is_some());
+            }
+            nodes.extend(ready);
             (nodes != known).then(|| {
-                let value = Vec::from_iter(nodes.iter().map(NodeName::as_str)).join(" ");
+                let value = Vec::from_iter(nodes.iter().map(|(node, id)| format!("{node}={id}"))).join(" ");
                 let attribute = Some(Attribute { value, machine: 0 });
-                ChangeKind::Attribute { key: AttributeKey::data_nodes(&service.name), attribute }
+                ChangeKind::Attribute { key: AttributeKey::data_nodes(name), attribute }
             })
         })
     }
 
-    fn is_only_on(&self, service: &Service, nodes: &BTreeSet<NodeName>) -> bool {
-        self.members.keys().all(|node| nodes.contains(node) || self.replica(&service.name, node).is_none())
+    /// Returns the reason why a replica must not move to a node.
+    pub(in crate::recovery) fn replica_move_obstacle(&self, slot: &Slot, to: &NodeName) -> Option<String> {
+        let (_, count) = self.services_with_data().find(|(service, _)| service.name == slot.service)?;
+        let unplaced = self.placement.unplaced.range(Slot::all_of(&slot.service)).next().map(|(other, _)| other);
+        match unplaced.filter(|_| !self.placement.unplaced.contains_key(slot)) {
+            _ if self.is_live_on(slot, to) => None,
+            _ if self.replica(&slot.service, to).is_some() => {
+                Some(format!("{to} has another instance; `quorate service switchover` moves the role"))
+            }
+            Some(other) => Some(format!("{other:?} runs nowhere, and would take its place: move that one first")),
+            None if count == 1 && self.ready_node(&slot.service.role()).is_some() => {
+                Some("no other instance has its data; add one first".into())
+            }
+            None => None,
+        }
     }
 
     /// Keeps the replicas on those nodes, and the services that each of them is placed `with`.
@@ -67,7 +116,9 @@ impl Primary {
         for (service, _) in self.services_with_data() {
             let group = self.catalog.group_chain(service).filter(|of| of.placement.count == service.placement.count);
             for member in group {
-                facts.data_nodes.entry(member.name.clone()).or_default().extend(self.data_nodes(service));
+                let nodes =
+                    self.recorded_nodes(&service.name).into_keys().filter(|node| self.is_selected(service, node));
+                facts.data_nodes.entry(member.name.clone()).or_default().extend(nodes);
             }
         }
     }

@@ -46,17 +46,23 @@ impl Primary {
     pub(super) fn prevent_missed_handovers(&mut self, ending: &Units) -> bool {
         let is_vacant = |(role, replicas, _): &(&Arc<Service>, &ServiceName, RoleRules)| {
             self.units_in(&role.name, &[UnitState::Starting, UnitState::Ready, UnitState::Stopping]).next().is_none()
-                && self.units_in(replicas, &[UnitState::Ready]).count() > 1
                 && self.catalog.is_wanted(&role.name)
                 && self.roles.elections.get(*replicas).is_none_or(|election| !election.order.is_won)
                 && self.roles.switchovers.range(Slot::all_of(&role.name)).all(|(_, moving)| !moving.is_forced)
         };
-        let stops_now = |primary: &Self, unit: &UnitReport, node: &NodeName| {
-            ending.contains(&(unit.slot.clone(), node.clone())) && !primary.is_handing_over(unit, node, ending)
+        let lacks_handover = |primary: &Self, unit: &UnitReport, node: &NodeName| {
+            let (replicas, at) = (&unit.slot.service, (unit.slot.clone(), node.clone()));
+            if ending.contains(&at) {
+                primary.units_in(replicas, &[UnitState::Ready]).count() > 1
+                    && !primary.is_handing_over(unit, node, ending)
+            } else {
+                // A change that has halted for other replicas keeps this one running, but would leave it demoted.
+                primary.rollouts.halted.contains_key(replicas) && primary.former_holders(replicas).contains(node)
+            }
         };
         let known = self.roles.failed_handovers.len();
         for role in Vec::from_iter(self.all_roles().filter(is_vacant).map(|(role, ..)| role.name.clone())) {
-            self.retain_best_replica(&role, stops_now);
+            self.retain_best_replica(&role, lacks_handover);
         }
         self.roles.failed_handovers.len() > known
     }

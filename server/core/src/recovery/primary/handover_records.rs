@@ -2,7 +2,12 @@
 //! crash or a loss of quorum would leave only the lagging ones. An attribute therefore names its node. If that replica
 //! ends, the change is *suspended*: the replica starts there again, and the others wait for it (P4).
 
-use alloc::{collections::BTreeSet, string::ToString as _, vec};
+use alloc::{
+    collections::BTreeSet,
+    format,
+    string::{String, ToString as _},
+    vec,
+};
 
 use super::Primary;
 use crate::{
@@ -15,9 +20,27 @@ use crate::{
     wire::{UnitReport, UnitState},
 };
 
+/// A replica that is due to stop, or has ended since, and has data that the others lack.
+#[derive(Clone, Hash, Debug)]
+pub(super) struct HandoverRecord {
+    node: NodeName,
+    /// Its score, if it stops without any successor, as in a stop of its service. It does not start by itself then.
+    final_score: Option<i64>,
+}
+
+impl HandoverRecord {
+    fn parse(text: &str) -> Option<Self> {
+        let (node, score) = text.split_once(' ').unwrap_or((text, ""));
+        Some(Self { node: NodeName::new(node).ok()?, final_score: score.parse().ok() })
+    }
+
+    fn to_text(&self) -> String {
+        self.final_score.map_or_else(|| self.node.to_string(), |score| format!("{} {score}", self.node))
+    }
+}
+
 impl Primary {
-    /// Returns the node of a replica that is due to stop, or has ended since, and has data that the others lack.
-    fn handover_node(&self, role: &ServiceName) -> Option<NodeName> {
+    fn unfinished_handover(&self, role: &ServiceName) -> Option<HandoverRecord> {
         let single = self.catalog.services.get(role).filter(|role| role.is_single())?;
         let (replicas, rules) = single.as_role().filter(|(_, rules)| rules.has_score_command)?;
         let active = self.active_nodes(replicas);
@@ -26,11 +49,15 @@ impl Primary {
                 && !self.due_units(&(unit.slot.clone(), (*node).clone())).is_empty()
                 && !self.must_evacuate(&self.members[*node])
         });
-        let has_successor = |node: &&NodeName| {
-            of_service(&self.placement.units, replicas).any(|(_, other)| other != *node && active.contains(other))
-        };
-        let current = self.retained_node(role).or(due.map(|(_, node)| node).filter(has_successor));
-        let node = current.cloned().or_else(|| self.known_handover_node(role))?;
+        let current = due.map(|(_, node)| {
+            let mut placed = of_service(&self.placement.units, replicas);
+            let has_successor = placed.any(|(_, other)| other != node && active.contains(other));
+            let is_final = !has_successor && self.retained_node(role).is_none();
+            let final_score = is_final.then(|| self.last_score(replicas, rules, node).unwrap_or_default());
+            HandoverRecord { node: node.clone(), final_score }
+        });
+        let retained = || self.retained_node(role).map(|node| HandoverRecord { node: node.clone(), final_score: None });
+        let HandoverRecord { node, final_score } = current.or_else(retained).or_else(|| self.known_handover(role))?;
         let best = self.score(replicas, rules, &node).filter(|_| active.contains(&node));
         let has_data =
             |other: &NodeName| *other != node && best.is_some() && self.score(replicas, rules, other) >= best;
@@ -38,30 +65,30 @@ impl Primary {
         let is_over = active.iter().any(has_data)
             || self.promoted_nodes(role).iter().any(|holder| *holder != node || is_revoked)
             || self.roles.switchovers.range(Slot::all_of(role)).any(|(_, moving)| moving.is_forced);
-        (!is_over).then_some(node)
+        (!is_over).then_some(HandoverRecord { node, final_score })
     }
 
-    /// Returns that node as of the last evaluation, or else of an earlier primary.
-    fn known_handover_node(&self, role: &ServiceName) -> Option<NodeName> {
-        let recorded = || NodeName::new(self.catalog.attributes.value(&AttributeKey::handover(role))?).ok();
-        self.roles.handover_nodes.get(role).cloned().unwrap_or_else(recorded)
+    /// Returns the record of the last evaluation, or else of an earlier primary.
+    fn known_handover(&self, role: &ServiceName) -> Option<HandoverRecord> {
+        let recorded = || HandoverRecord::parse(self.catalog.attributes.value(&AttributeKey::handover(role))?);
+        self.roles.handover_records.get(role).cloned().unwrap_or_else(recorded)
     }
 
-    /// Notes those nodes. Runs after placement.
-    pub(super) fn update_handover_nodes(&mut self, now: Instant) {
-        let nodes = self.all_roles().map(|(role, ..)| (role.name.clone(), self.handover_node(&role.name)));
-        self.roles.handover_nodes = nodes.collect();
-        if self.roles.suspensions.keys().any(|role| self.known_handover_node(role).is_none()) {
+    /// Notes the unfinished handovers. Runs after placement.
+    pub(super) fn update_handover_records(&mut self, now: Instant) {
+        let records = self.all_roles().map(|(role, ..)| (role.name.clone(), self.unfinished_handover(&role.name)));
+        self.roles.handover_records = records.collect();
+        if self.roles.suspensions.keys().any(|role| self.known_handover(role).is_none()) {
             self.roles.check_at(now);
         }
     }
 
     /// Returns the next change of the attributes.
     pub(super) fn handover_record_change(&self) -> Option<ChangeKind> {
-        self.roles.handover_nodes.iter().find_map(|(role, node)| {
+        self.roles.handover_records.iter().find_map(|(role, record)| {
             let key = AttributeKey::handover(role);
-            let attribute = node.as_ref().map(|node| Attribute { value: node.to_string(), machine: 0 });
-            let has_changed = self.catalog.attributes.value(&key) != node.as_ref().map(NodeName::as_str);
+            let attribute = record.as_ref().map(|record| Attribute { value: record.to_text(), machine: 0 });
+            let has_changed = self.catalog.attributes.value(&key) != attribute.as_ref().map(|new| new.value.as_str());
             has_changed.then_some(ChangeKind::Attribute { key, attribute })
         })
     }
@@ -69,7 +96,8 @@ impl Primary {
     /// Suspends a change from the end of its replica until the next promotion. Runs before placement.
     pub(super) fn update_suspensions(&mut self) {
         let suspended = self.all_roles().filter_map(|(role, replicas, _)| {
-            let node = self.known_handover_node(&role.name).filter(|node| self.members.contains_key(node))?;
+            let record = self.known_handover(&role.name).filter(|record| record.final_score.is_none())?;
+            let node = Some(record.node).filter(|node| self.members.contains_key(node))?;
             let has_ended = self.units_in(replicas, &[UnitState::Ready]).all(|(_, at)| *at != node);
             let lasts = self.roles.suspensions.contains_key(&role.name) && self.ready_node(&role.name).is_none();
             (has_ended || lasts).then(|| (role.name.clone(), node))
@@ -83,16 +111,21 @@ impl Primary {
         }
     }
 
-    /// Returns the node whose replica is on its way back. Nobody waits for one that keeps failing, or cannot start.
-    pub(super) fn awaited_node(&self, role: &ServiceName, replicas: &ServiceName) -> Option<&NodeName> {
-        let (node, service) = self.roles.suspensions.get(role).zip(self.catalog.services.get(replicas))?;
-        let (slot, _) = of_service(&self.placement.units, replicas).find(|(_, at)| at == node)?;
+    /// Returns the node for which a replica with this score must wait: its replica is on its way back, or an operator keeps
+    /// it from starting. Nobody waits for a lost node, or for a replica that keeps failing.
+    pub(super) fn awaited_node(&self, role: &ServiceName, replicas: &ServiceName, score: i64) -> Option<NodeName> {
+        let record = self.known_handover(role).filter(|record| record.final_score.is_none_or(|last| score < last))?;
+        let (node, service) = (record.node, self.catalog.services.get(replicas)?);
+        let Some((slot, _)) = of_service(&self.placement.units, replicas).find(|(_, at)| *at == node) else {
+            let is_excluded = self.catalog.drained.contains_key(&node) || !self.is_selected(service, &node);
+            return (is_excluded && record.final_score.is_some()).then_some(node);
+        };
         let is_starting = |unit: &UnitReport| {
             !matches!(unit.state, UnitState::Ready | UnitState::Failed)
                 && unit.tries <= service.restart.tries
                 && !unit.safety.is_stuck
         };
-        self.unit(slot, node).is_some_and(is_starting).then_some(node)
+        self.unit(slot, &node).is_some_and(is_starting).then_some(node)
     }
 
     /// Lets those replicas and their requirements start, and their roles too if they still have the most data.

@@ -15,7 +15,10 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{Primary, elections::RunningElection, handover::FailedHandover, switchover::RunningSwitchover};
+use super::{
+    Primary, elections::RunningElection, handover::FailedHandover, handover_records::HandoverRecord,
+    switchover::RunningSwitchover,
+};
 use crate::{
     database::attributes::{Attribute, AttributeKey},
     recovery::{
@@ -41,8 +44,8 @@ pub(super) struct Roles {
     pub(super) last_holders: BTreeMap<ServiceName, (NodeName, i64)>,
     /// The failed handover of each role.
     pub(super) failed_handovers: BTreeMap<ServiceName, FailedHandover>,
-    /// The node of each role's unfinished handover. Its record may be on its way.
-    pub(super) handover_nodes: BTreeMap<ServiceName, Option<NodeName>>,
+    /// The unfinished handover of each role. Its attribute may be on its way.
+    pub(super) handover_records: BTreeMap<ServiceName, Option<HandoverRecord>>,
     /// The roles whose best replica starts again despite a change, with its node.
     pub(super) suspensions: BTreeMap<ServiceName, NodeName>,
     /// The roles that have moved for their followers, each with the time before which it does not do so again.
@@ -170,7 +173,8 @@ impl Primary {
             return self.members.keys().map(|node| (node.clone(), Eligibility::Score(0))).collect();
         }
         // A score command that fails says nothing about the data of its replica.
-        let ready = active.iter().filter(|node| !rules.has_score_command || score(node).is_some()).count();
+        let ready = active.iter().filter(|node| !rules.has_score_command || score(node).is_some());
+        let ready = self.count_with_data(replicas, &ready.collect());
         let is_forced = |node: &NodeName| {
             let mut switchovers = self.roles.switchovers.iter();
             switchovers.any(|(slot, moving)| slot.service == *role && moving.to == *node && moving.is_forced)
@@ -180,7 +184,8 @@ impl Primary {
         // An instance from before the service had a role may accept writes, and has no score.
         let mut live = self.units_in(replicas, &[UnitState::Starting, UnitState::Ready, UnitState::Stopping]);
         let outdated = live.find(|(unit, node)| unit.version != 0 && self.replica(replicas, node).is_none());
-        let best = self.retained_node(role).or_else(|| self.awaited_node(role, replicas));
+        let better =
+            |score: i64| self.retained_node(role).cloned().or_else(|| self.awaited_node(role, replicas, score));
         let mut all = BTreeMap::new();
         let is_staying = |(unit, node): &(&UnitReport, &NodeName)| {
             active.contains(*node) && !self.roles.ending.contains(&(unit.slot.clone(), (*node).clone()))
@@ -190,8 +195,8 @@ impl Primary {
                 _ if let Some((_, other)) = outdated => Eligibility::Barred(Obstacle::OutdatedInstance(other.clone())),
                 None => Eligibility::Barred(Obstacle::NoScore),
                 Some(score @ ..0) => Eligibility::Barred(Obstacle::NegativeScore(score)),
-                _ if let Some(best) = best.filter(|best| *best != node && !is_forced(node)) => {
-                    Eligibility::Barred(Obstacle::Lag(best.clone()))
+                Some(score) if let Some(best) = better(score).filter(|best| best != node && !is_forced(node)) => {
+                    Eligibility::Barred(Obstacle::Lag(best))
                 }
                 Some(score) if has_enough || is_forced(node) => Eligibility::Score(score),
                 Some(_) => Eligibility::Barred(Obstacle::TooFewReplicas { ready, needed: rules.min_ready }),

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::{
-    database::attributes::AttributeKey,
+    database::attributes::{Attribute, AttributeKey},
     recovery::{ObservedRole, Switchover, instance_path},
     types::service::{Promotion, RoleRules},
 };
@@ -31,6 +31,11 @@ impl Cluster {
         assert_eq!(cluster.host("vip").as_deref(), Some("n1"));
         cluster.take_log();
         cluster
+    }
+
+    fn data_nodes(&self) -> Vec<&str> {
+        let text = self.catalog.attributes.value(&AttributeKey::data_nodes(&name("db"))).unwrap();
+        text.split([' ', '=']).step_by(2).collect()
     }
 
     fn add_spare(&mut self) {
@@ -282,6 +287,10 @@ fn p4_service_stops_and_starts_while_its_drain_waits() {
     assert!(cluster.running.is_empty());
     cluster.edit(vec![Edit::SetIntent(name("db"), None)]);
     cluster.run_with_scores([9, 5, 5], 30);
+    cluster.edit(vec![Edit::Drain(node("n1"), None)]);
+    cluster.run_with_scores([9, 5, 5], 10);
+    drain(&mut cluster);
+    cluster.run_with_scores([9, 5, 5], 20);
     assert!(cluster.take_promotions().iter().all(|host| host == "n1"));
     assert_eq!(cluster.host("vip").as_deref(), Some("n1"));
     cluster.run_with_scores([-1, 6, 5], 30);
@@ -305,17 +314,26 @@ fn p4_only_an_operator_starts_a_replica_on_a_node_without_data() {
         cluster.direct(Directive::Move(slot.clone(), node("n4"))).unwrap();
         cluster.run_with_scores([9, 9, 5], 5);
         assert_eq!(cluster.replica_on("n4"), Some(slot));
-        assert_eq!(cluster.catalog.attributes.value(&AttributeKey::data_nodes(&name("db"))), Some("n2 n3 n4"));
+        assert_eq!(cluster.data_nodes(), NODES, "n4 has yet to catch up");
+        cluster.run_with_scores([0, 0, 0], 1);
+        assert_eq!(cluster.data_nodes(), ["n2", "n3", "n4"]);
     }
 }
 
 #[test]
-fn drain_of_all_nodes_stops_all_replicas() {
-    let mut cluster = Cluster::with_role();
-    cluster.run_with_scores([9, 9, 9], 1);
-    cluster.edit(NODES.map(|host| Edit::Drain(node(host), Some(String::new()))).into());
-    cluster.run_with_scores([9, 9, 9], 30);
-    assert!(cluster.running.is_empty(), "{:?}", cluster.log);
+fn p4_lagging_replicas_wait_for_the_holder_that_was_drained_last() {
+    for (score, expected) in [(5, "n1"), (9, "n3")] {
+        let mut cluster = Cluster::with_role();
+        cluster.edit(NODES.map(|host| Edit::Drain(node(host), Some(String::new()))).into());
+        cluster.run_with_scores([9, 5, 5], 30);
+        assert!(cluster.running.is_empty(), "{:?}", cluster.log);
+        for host in ["n2", "n3", "n1"] {
+            assert_eq!(cluster.replica_on("n1"), None);
+            cluster.edit(vec![Edit::Drain(node(host), None)]);
+            cluster.run_with_scores([9, 5, score], 10);
+        }
+        assert_eq!(cluster.take_promotions(), [expected]);
+    }
 }
 
 #[test]
@@ -347,5 +365,80 @@ fn p4_lagging_replicas_wait_for_the_slow_restart_of_a_holder_in_any_change() {
             assert_eq!(cluster.host("vip").as_deref(), Some("n1"), "change {number}: {:?}", cluster.log);
             assert!(cluster.take_promotions().iter().all(|host| host == "n1"), "change {number}");
         }
+    }
+}
+
+#[test]
+fn p4_replacement_counts_only_after_it_has_caught_up() {
+    let changes: [fn(&mut Cluster); 2] = [
+        |cluster| cluster.direct(Directive::Move(cluster.replica_on("n3").unwrap(), node("n4"))).unwrap(),
+        |cluster| {
+            let (key, attributes) =
+                (AttributeKey::data_nodes(&name("db")), &mut Arc::make_mut(&mut cluster.catalog).attributes);
+            let value = attributes.value(&key).unwrap().replace("n3=", "n3=former");
+            attributes.set(key, Some(Attribute { value, machine: 0 }));
+            cluster.edit(vec![]);
+        },
+    ];
+    for (change, lead) in changes.into_iter().flat_map(|change| [(change, 0), (change, 9)]) {
+        let mut cluster = Cluster::with_role();
+        cluster.add_spare();
+        change(&mut cluster);
+        cluster.run_with_scores([lead, 0, 0], 10);
+        cluster.kill_node("n1");
+        cluster.kill_node("n2");
+        // The node with the former data is out of reach too.
+        if cluster.replica_on("n3").is_none() {
+            cluster.kill_node("n3");
+        }
+        cluster.run_transition();
+        cluster.run_with_scores([lead, 0, 0], 20);
+        assert_eq!(cluster.take_promotions().len(), usize::from(lead == 0));
+    }
+}
+
+#[test]
+fn move_is_refused_to_another_replica_and_for_the_only_one() {
+    for instances in [1, 3] {
+        let mut cluster = Cluster::new(&NODES, vec![database(instances)]);
+        cluster.run_with_scores([5, 5, 9], 5);
+        assert!(cluster.direct(Directive::Move(cluster.replica_on("n3").unwrap(), node("n1"))).is_err());
+    }
+}
+
+#[test]
+fn node_has_one_replica_while_instances_get_numbers() {
+    for scores in [[9, 5, 5], [5, 9, 5], [5, 5, 9]] {
+        let mut everywhere = database(3);
+        everywhere.placement.count = Count::Every;
+        let mut cluster = Cluster::new(&NODES, vec![everywhere]);
+        cluster.run_with_scores(scores, 5);
+        cluster.edit(vec![Edit::Put(database(3).into())]);
+        for scores in [scores, [9, 9, 9]] {
+            cluster.run_with_scores(scores, 60);
+            let hosts = cluster.running.keys().filter(|(_, slot)| slot.service == name("db")).map(|(host, _)| host);
+            assert!(hosts.is_sorted_by(|a, b| a < b), "{:?}", cluster.log);
+        }
+        assert_eq!(cluster.running.len(), 4, "{:?}", cluster.log);
+    }
+}
+
+#[test]
+fn holder_keeps_its_role_in_a_drain_while_the_others_fail_to_start() {
+    let mut cluster = Cluster::with_role();
+    cluster.hangs.extend(["n2", "n3"].map(|host| (node(host), "db".into())));
+    for round in 0..30 {
+        for host in ["n2", "n3"] {
+            if let Some(slot) = cluster.replica_on(host) {
+                cluster.end_process(&node(host), &slot, "killed");
+            }
+        }
+        match round {
+            10 => drain(&mut cluster),
+            20 => crash(&mut cluster),
+            19 | 29 => assert_eq!(cluster.host("vip").as_deref(), Some("n1"), "{:?}", cluster.log),
+            _ => {}
+        }
+        cluster.run_with_scores([9, 5, 5], 1);
     }
 }
