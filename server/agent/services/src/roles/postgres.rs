@@ -1,7 +1,7 @@
 //! Checks whether a PostgreSQL server has ended. The resource agent `pgsqlms` cannot confirm that after a crash: its
 //! `stop` fails, and its `monitor` may wait for ever.
 
-use std::{env, fs, io, os::unix::fs::MetadataExt as _, path::Path};
+use std::{env, ffi::OsString, fs, io, os::unix::fs::MetadataExt as _, path::Path};
 
 /// The default of the resource agent's parameter `pgdata`.
 const DEFAULT_FOLDER: &str = "/var/lib/pgsql/data";
@@ -10,26 +10,31 @@ const DEFAULT_FOLDER: &str = "/var/lib/pgsql/data";
 pub(super) fn has_ended(agent: &str) -> bool {
     let parameter = |name: &str| env::var(format!("OCF_RESKEY_{name}")).ok().filter(|value| !value.is_empty());
     let folder = parameter("datadir").or_else(|| parameter("pgdata")).unwrap_or_else(|| DEFAULT_FOLDER.to_owned());
-    Path::new(agent).ends_with("pgsqlms") && has_server(Path::new(&folder)).is_ok_and(|has_server| !has_server)
+    let found = Path::new(agent).ends_with("pgsqlms").then(|| find_server(Path::new(&folder)));
+    if let Some(Ok(Some(pid))) = &found {
+        eprintln!("PostgreSQL's process {} uses {folder}", pid.display());
+    }
+    matches!(found, Some(Ok(None)))
 }
 
-/// Returns whether a server may use a data folder. All its processes have that as their working folder.
-fn has_server(folder: &Path) -> io::Result<bool> {
+/// Returns the id of a process that may use a data folder. All processes of a server have that as their working folder.
+fn find_server(folder: &Path) -> io::Result<Option<OsString>> {
     let identity = |path: &Path| fs::metadata(path).map(|found| (found.dev(), found.ino()));
     // If the folder is wrong or missing, any server counts.
     let data = identity(folder).ok().filter(|_| folder.join("PG_VERSION").exists());
-    for process in fs::read_dir("/proc")? {
-        let process = process?.path();
+    for entry in fs::read_dir("/proc")? {
+        let pid = entry?.file_name();
+        let process = Path::new("/proc").join(&pid);
         let name = fs::read_to_string(process.join("comm")).unwrap_or_default();
         if name.contains("postgres") || name.contains("postmaster") {
             match identity(&process.join("cwd")) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Ok(other) if data.is_some_and(|data| data != other) => {}
-                _ => return Ok(true),
+                _ => return Ok(Some(pid)),
             }
         }
     }
-    Ok(false)
+    Ok(None)
 }
 
 #[cfg(test)]
@@ -52,8 +57,8 @@ mod tests {
         command.args(["-c", "echo; read line"]).current_dir(folder).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut server = command.spawn().unwrap();
         server.stdout.take().unwrap().read_exact(&mut [0]).unwrap();
-        assert!(has_server(folder).unwrap());
-        assert!(has_server(&folder.join("wrong")).unwrap());
+        assert!(find_server(folder).unwrap().is_some());
+        assert!(find_server(&folder.join("wrong")).unwrap().is_some());
         server.wait().unwrap();
     }
 }

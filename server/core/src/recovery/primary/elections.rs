@@ -60,6 +60,7 @@ impl Primary {
                 self.roles.elections.insert(replicas, election);
             }
         }
+        self.resume_failed_handovers();
         self.update_suspensions();
         self.end_failed_handovers();
         self.end_switchovers();

@@ -53,7 +53,8 @@ impl Primary {
         let lacks_handover = |primary: &Self, unit: &UnitReport, node: &NodeName| {
             let (replicas, at) = (&unit.slot.service, (unit.slot.clone(), node.clone()));
             if ending.contains(&at) {
-                primary.units_in(replicas, &[UnitState::Ready]).count() > 1
+                let mut ready = primary.units_in(replicas, &[UnitState::Ready]);
+                ready.any(|(other, at)| !ending.contains(&(other.slot.clone(), at.clone())))
                     && !primary.is_handing_over(unit, node, ending)
             } else {
                 // A change that has halted for other replicas keeps this one running, but would leave it demoted.
@@ -94,7 +95,7 @@ impl Primary {
         let (slot, node) = &handover.replica;
         let has_data = |other: &NodeName| other != node && self.score(replicas, rules, other) >= Some(handover.score);
         self.unit(slot, node).is_some_and(|unit| unit.state == UnitState::Ready)
-            && (self.catalog.drained.contains_key(node) || !self.due_units(&handover.replica).is_empty())
+            && !self.due_units(&handover.replica).is_empty()
             && self.promoted_nodes(role).iter().all(|holder| holder == node)
             && !self.must_evacuate(&self.members[node])
             && !self.active_nodes(replicas).iter().any(has_data)
@@ -106,7 +107,11 @@ impl Primary {
         while let Some(name) = pending.pop() {
             for (unit, _) in self.units_in(name, &[UnitState::Ready]).filter(|(_, at)| *at == node) {
                 let at = (unit.slot.clone(), node.clone());
-                due.extend((!self.placement.units.contains(&at) || !self.is_ready(&unit.slot, node)).then_some(at));
+                let is_drained = unit.slot == *replica && self.catalog.drained.contains_key(node);
+                due.extend(
+                    (is_drained || !self.placement.units.contains(&at) || !self.is_ready(&unit.slot, node))
+                        .then_some(at),
+                );
                 let definition = self.catalog.definition(name, unit.version);
                 let required = definition.into_iter().flat_map(|service| self.catalog.requirements(service));
                 pending.extend(required.filter(|other| seen.insert(*other)));
@@ -142,6 +147,13 @@ impl Primary {
         for (role, (slot, node)) in self.retained_replicas() {
             let group = self.catalog.services.keys().filter(|name| self.catalog.is_same_or_later_member(name, role));
             facts.immobile.extend(group.map(|name| (name.clone(), node.clone())));
+            // A role needs a placed replica, so the last one stays placed on its drained node.
+            if self.catalog.drained.contains_key(node)
+                && of_service(&self.placement.units, &slot.service).all(|(_, at)| at == node)
+            {
+                let required = self.local_requirements(&slot.service).into_iter();
+                facts.immobile.extend(required.map(|name| (name.clone(), node.clone())));
+            }
             facts.retained_replicas.insert(slot.service.clone(), node.clone());
         }
     }

@@ -7,6 +7,7 @@ use alloc::{
     format,
     string::{String, ToString as _},
     vec,
+    vec::Vec,
 };
 
 use super::Primary;
@@ -47,9 +48,8 @@ impl Primary {
         let due = self.units_in(replicas, &[UnitState::Ready]).find(|(unit, node)| {
             self.replica(replicas, node).is_some_and(|state| state.was_promoted)
                 && !self.due_units(&(unit.slot.clone(), (*node).clone())).is_empty()
-                && !self.must_evacuate(&self.members[*node])
         });
-        let current = due.map(|(_, node)| {
+        let current = due.filter(|(_, node)| !self.must_evacuate(&self.members[*node])).map(|(_, node)| {
             let mut placed = of_service(&self.placement.units, replicas);
             let has_successor = placed.any(|(_, other)| other != node && active.contains(other));
             let is_final = !has_successor && self.retained_node(role).is_none();
@@ -91,6 +91,18 @@ impl Primary {
             let has_changed = self.catalog.attributes.value(&key) != attribute.as_ref().map(|new| new.value.as_str());
             has_changed.then_some(ChangeKind::Attribute { key, attribute })
         })
+    }
+
+    /// Continues the waits of an earlier primary without another demotion. Runs before the first placement.
+    pub(super) fn resume_failed_handovers(&mut self) {
+        let was_waiting = |role: &&ServiceName| {
+            let record = self.known_handover(role).filter(|record| record.final_score.is_none());
+            !self.roles.handover_records.contains_key(*role)
+                && record.is_some_and(|record| self.ready_node(role) == Some(&record.node))
+        };
+        for role in Vec::from_iter(self.all_roles().map(|(role, ..)| &role.name).filter(was_waiting).cloned()) {
+            self.fail_handover(&role);
+        }
     }
 
     /// Suspends a change from the end of its replica until the next promotion. Runs before placement.
@@ -147,7 +159,7 @@ impl Primary {
     }
 
     /// Returns a service and all that it requires on its node. A single instance serves it from any node.
-    fn local_requirements<'a>(&'a self, name: &'a ServiceName) -> BTreeSet<&'a ServiceName> {
+    pub(super) fn local_requirements<'a>(&'a self, name: &'a ServiceName) -> BTreeSet<&'a ServiceName> {
         let (mut pending, mut all) = (vec![name], BTreeSet::from([name]));
         while let Some(service) = pending.pop().and_then(|name| self.catalog.services.get(name)) {
             let is_local = |name: &&ServiceName| self.catalog.services.get(*name).is_some_and(|of| !of.is_single());

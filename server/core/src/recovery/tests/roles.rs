@@ -442,3 +442,30 @@ fn holder_keeps_its_role_in_a_drain_while_the_others_fail_to_start() {
         cluster.run_with_scores([9, 5, 5], 1);
     }
 }
+
+#[test]
+fn holder_runs_on_when_its_waiting_drain_loses_all_replicas() {
+    for (scores, holder) in [([9, 5, 5], "n1"), ([5, 5, 9], "n3")] {
+        let mut cluster = Cluster::new(&NODES, vec![database(3)]);
+        cluster.run_with_scores(scores, 5);
+        cluster.edit(vec![Edit::Drain(node(holder), Some(String::new()))]);
+        cluster.run_with_scores(scores, 20);
+        cluster.take_log();
+        NODES.into_iter().filter(|host| *host != holder).for_each(|host| cluster.kill_node(host));
+        cluster.run_transition();
+        cluster.run_with_scores(scores, 20);
+        assert_eq!(cluster.take_log(), [""; 0]);
+    }
+}
+
+#[test]
+fn p4_waiting_drain_outlasts_a_shutdown() {
+    let mut cluster = Cluster::with_role();
+    drain(&mut cluster);
+    cluster.run_with_scores([9, 5, 5], 20);
+    cluster.direct(Directive::ShutDown).unwrap();
+    cluster.run_with_scores([9, 5, 5], 2);
+    power_failure(&mut cluster);
+    cluster.run_with_scores([9, 5, 5], 20);
+    assert_eq!(cluster.take_promotions(), ["n1", "n1"]);
+}
