@@ -39,7 +39,7 @@ sources: programs clippy rustdoc bare-core doc-tests format version mutant-patch
   protoc scripts histories-model $(SDKS:%=sdk-%) $(SDKS:%=released-api-%) package-java
 rust: tests simulation
 clusters: pages machines $(SDKS:%=package-%) $(SDKS:%=released-%) conformance-rust $(SDKS:%=conformance-%) browser stored interface
-slow: slow-tests histories upgrade benchmarks monitoring earlier-releases install packages dependencies seeds mutants fuzz
+slow: slow-tests slow-machines histories upgrade benchmarks monitoring earlier-releases install packages dependencies seeds mutants fuzz
 released: $(SDKS:%=released-%) stored interface
 tools: buf venv node-modules
 
@@ -287,6 +287,10 @@ interface: programs
 slow-tests: programs
 	needs cargo-nextest root
 	$(NEXTEST) $(CRATES) --profile slow --run-ignored only $(ARGS)
+
+slow-machines: programs
+	needs root python jq resource-agents postgresql paf nftables
+	tests/machines/check $(BIN) ^slow_
 
 histories: programs $(SDKS:%=build-%)
 	needs python node go java

@@ -169,14 +169,14 @@ test_postgres_keeps_confirmed_rows() {
 }
 
 # shellcheck source=/dev/null
-test_postgres_returns_after_fencing() {
+slow_test_postgres_returns_after_fencing() {
   export EXAMPLE=$HERE/../examples/postgres AWAIT_SECONDS=180
   for file in "$EXAMPLE"/{database,steps,fencing}.sh; do source "$file"; done
   run_steps lost_machine
 }
 
 # shellcheck source=/dev/null
-test_postgres_that_has_diverged_confirms_only_rows_that_it_has() {
+slow_test_postgres_that_has_diverged_confirms_only_rows_that_it_has() {
   local old new other
   export EXAMPLE=$HERE/../examples/postgres AWAIT_SECONDS=180
   for file in "$EXAMPLE"/{database,quorate}.sh; do source "$file"; done
@@ -191,7 +191,7 @@ test_postgres_that_has_diverged_confirms_only_rows_that_it_has() {
   cable "$old" down
   on "$old" nft delete table ip lag
   lose "$old"
-  AT=$(others "$old" | sed -n 1p)
+  AT=$(others "$old" | sed -n 1p) && export AT
   REPLICAS=2 await promoted_on pg "n[^${old#n}]"
   new=$(promoted) && other=$(others "$old" | grep -v "$new")
   await sql "$new" 'insert into t values (0)'
