@@ -203,6 +203,8 @@ slow_test_postgres_that_has_diverged_confirms_only_rows_that_it_has() {
   await has_members 3
   await q drain "$new" --reason test
   q service start pg
+  await is '[.recovery.replicas[] | select(.score)] | length == 2' recovery
+  await q service switchover pg --to "$other" --force
   await sql "$other" 'insert into t values (-1)'
   says '^t$' sql "$other" 'select flush_lsn <= sent_lsn from pg_stat_replication'
   await says '^-1.0$' sql "$old" 'select min(i), max(i) from t'

@@ -240,6 +240,9 @@ const REGRESSIONS: &[(u64, RunConfig)] = &[
     (2, RunConfig::ROLES),
     // A machine woke up without its right, and gave a demotion the time of an orderly one (P3).
     (10502, RunConfig::ROLES),
+    // A role followed its address to a replica with a lower score (P4).
+    (51137, RunConfig::ROLES),
+    (51148, RunConfig::ROLES),
 ];
 
 const SMALL: RunConfig = RunConfig::SMALL;

@@ -60,7 +60,7 @@ pub enum Obstacle {
     OutdatedInstance(NodeName),
     /// The replica on the node has this negative score.
     NegativeScore(i64),
-    /// The replica lacks data of the one on this node, which has not handed over its role.
+    /// The replica may lack data of the one on this node, which has not handed over its role.
     Lag(NodeName),
     /// A promotion needs more ready replicas.
     TooFewReplicas {
@@ -115,7 +115,10 @@ impl fmt::Display for Obstacle {
             Self::NoReplica => f.write_str("its instance there is not ready"),
             Self::OutdatedInstance(node) => write!(f, "the instance on {node} has yet to restart as a replica"),
             Self::Lag(node) => {
-                write!(f, "its instance there lacks data of the one on {node} (`switchover --force` accepts the loss)")
+                write!(
+                    f,
+                    "its instance there may lack data of the one on {node} (`switchover --force` accepts the loss)"
+                )
             }
             Self::NoScore => f.write_str("its instance there has no score"),
             Self::NegativeScore(score) => write!(f, "its instance there has the negative score {score}"),

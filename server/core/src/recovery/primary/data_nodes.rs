@@ -72,15 +72,17 @@ impl Primary {
         placement.allows(node) && labels.is_none_or(|labels| placement.selector.iter().all(|of| labels.contains(of)))
     }
 
-    /// Returns the next change of the attributes. A node is added when its replica is ready, a replacement only when it has
-    /// caught up. A node is removed when it has no replica, and enough recorded ones have.
+    /// Returns the next change of the attributes. A node is added when its replica is ready, a replacement without its id
+    /// until it has caught up. A node without a replica is removed when all replicas are ready, and one is promoted.
     pub(super) fn data_record_change(&self) -> Option<ChangeKind> {
         self.services_with_data().find_map(|(service @ Service { name, .. }, count)| {
             let (known, replacements) = (self.recorded_nodes(name), self.replacements(name, count));
-            let ready = of_service(&self.placement.units, name).filter(|(slot, node)| {
-                self.is_ready(slot, node) && (!replacements.contains(node) || self.has_caught_up(service, node))
-            });
-            let ready: BTreeMap<_, _> = ready.map(|(_, node)| (node.clone(), self.short_id(node))).collect();
+            let id = |node: &NodeName| match replacements.contains(node) && !self.has_caught_up(service, node) {
+                true => String::from("catching-up"),
+                false => self.short_id(node),
+            };
+            let ready = of_service(&self.placement.units, name).filter(|(slot, node)| self.is_ready(slot, node));
+            let ready: BTreeMap<_, _> = ready.map(|(_, node)| (node.clone(), id(node))).collect();
             let mut nodes = known.clone();
             if ready.len() == count && ready.keys().any(|node| self.has_caught_up(service, node)) {
                 nodes.retain(|node, _| self.replica(name, node).is_some());

@@ -91,7 +91,8 @@ impl Primary {
         let has_better = others.any(|node| self.last_score(replicas, rules, node) > own)
             || self.roles.suspensions.get(&election.slot.service).is_some_and(|node| !election.active.contains(node))
             || self.roles.last_holders.get(&election.slot.service).is_some_and(may_return);
-        rules.has_score_command && !is_forced && has_better
+        let is_automatic = self.roles.switchovers.get(&election.slot).is_some_and(|moving| moving.is_automatic);
+        (rules.has_score_command || is_automatic) && !is_forced && has_better
     }
 
     /// Begins and decides elections, and notes what dependents wait for. `ending` has the instances that must stop.

@@ -147,6 +147,7 @@ impl Primary {
         for (role, (slot, node)) in self.retained_replicas() {
             let group = self.catalog.services.keys().filter(|name| self.catalog.is_same_or_later_member(name, role));
             facts.immobile.extend(group.map(|name| (name.clone(), node.clone())));
+            self.keep_number(facts, slot, node);
             // A role needs a placed replica, so the last one stays placed on its drained node.
             if self.catalog.drained.contains_key(node)
                 && of_service(&self.placement.units, &slot.service).all(|(_, at)| at == node)
@@ -156,6 +157,18 @@ impl Primary {
             }
             facts.retained_replicas.insert(slot.service.clone(), node.clone());
         }
+    }
+
+    /// Keeps the number of such a replica from other nodes, where it could not start. They get the number that is planned
+    /// for its own node, or else an unplaced one.
+    fn keep_number(&self, facts: &mut PlacementFacts, slot: &Slot, node: &NodeName) {
+        let planned = of_service(&self.placement.units, &slot.service);
+        let own = planned.clone().find(|(_, at)| at == node).map(|(other, _)| other);
+        let unplaced = self.placement.unplaced.range(Slot::all_of(&slot.service)).map(|(other, _)| other).next();
+        let Some(spare) = own.or(unplaced).filter(|spare| *spare != slot) else { return };
+        let moved = planned.filter(|(other, _)| other == slot).map(|(_, at)| (spare.clone(), at.clone()));
+        facts.running.retain(|(other, _)| other != slot && other != spare);
+        facts.running.extend(moved.chain([(slot.clone(), node.clone())]));
     }
 
     /// Halts the changes of the replicas whose roles have returned, and of their requirements. Runs after placement.

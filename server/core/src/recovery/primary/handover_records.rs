@@ -25,18 +25,36 @@ use crate::{
 #[derive(Clone, Hash, Debug)]
 pub(super) struct HandoverRecord {
     node: NodeName,
-    /// Its score, if it stops without any successor, as in a stop of its service. It does not start by itself then.
-    final_score: Option<i64>,
+    kind: HandoverKind,
+}
+
+/// The way in which such a replica ends. Without a successor no election reads its last score, so it may have any data.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+enum HandoverKind {
+    /// A successor is to catch up. Until then the replica starts again by itself.
+    CatchUp,
+    /// It stops without a successor, as in a stop of its service.
+    Stop,
+    /// Its node is drained last. An operator may then switch the node off, so its absence is no failure.
+    Drain,
 }
 
 impl HandoverRecord {
     fn parse(text: &str) -> Option<Self> {
-        let (node, score) = text.split_once(' ').unwrap_or((text, ""));
-        Some(Self { node: NodeName::new(node).ok()?, final_score: score.parse().ok() })
+        let (node, kind) = match text.split_once(' ') {
+            None => (text, HandoverKind::CatchUp),
+            Some((node, "drain")) => (node, HandoverKind::Drain),
+            Some((node, _)) => (node, HandoverKind::Stop),
+        };
+        Some(Self { node: NodeName::new(node).ok()?, kind })
     }
 
     fn to_text(&self) -> String {
-        self.final_score.map_or_else(|| self.node.to_string(), |score| format!("{} {score}", self.node))
+        match self.kind {
+            HandoverKind::CatchUp => self.node.to_string(),
+            HandoverKind::Stop => format!("{} stop", self.node),
+            HandoverKind::Drain => format!("{} drain", self.node),
+        }
     }
 }
 
@@ -52,20 +70,24 @@ impl Primary {
         let current = due.filter(|(_, node)| !self.must_evacuate(&self.members[*node])).map(|(_, node)| {
             let mut placed = of_service(&self.placement.units, replicas);
             let has_successor = placed.any(|(_, other)| other != node && active.contains(other));
-            let is_final = !has_successor && self.retained_node(role).is_none();
-            let final_score = is_final.then(|| self.last_score(replicas, rules, node).unwrap_or_default());
-            HandoverRecord { node: node.clone(), final_score }
+            let kind = match self.catalog.drained.contains_key(node) {
+                _ if has_successor || self.retained_node(role).is_some() => HandoverKind::CatchUp,
+                true => HandoverKind::Drain,
+                false => HandoverKind::Stop,
+            };
+            HandoverRecord { node: node.clone(), kind }
         });
-        let retained = || self.retained_node(role).map(|node| HandoverRecord { node: node.clone(), final_score: None });
-        let HandoverRecord { node, final_score } = current.or_else(retained).or_else(|| self.known_handover(role))?;
+        let retained =
+            || self.retained_node(role).map(|node| HandoverRecord { node: node.clone(), kind: HandoverKind::CatchUp });
+        let HandoverRecord { node, kind } = current.or_else(retained).or_else(|| self.known_handover(role))?;
         let best = self.score(replicas, rules, &node).filter(|_| active.contains(&node));
         let has_data =
             |other: &NodeName| *other != node && best.is_some() && self.score(replicas, rules, other) >= best;
         let is_revoked = due.is_none() && active.contains(&node);
-        let is_over = active.iter().any(has_data)
+        let is_over = kind == HandoverKind::CatchUp && active.iter().any(has_data)
             || self.promoted_nodes(role).iter().any(|holder| *holder != node || is_revoked)
             || self.roles.switchovers.range(Slot::all_of(role)).any(|(_, moving)| moving.is_forced);
-        (!is_over).then_some(HandoverRecord { node, final_score })
+        (!is_over).then_some(HandoverRecord { node, kind })
     }
 
     /// Returns the record of the last evaluation, or else of an earlier primary.
@@ -96,7 +118,7 @@ impl Primary {
     /// Continues the waits of an earlier primary without another demotion. Runs before the first placement.
     pub(super) fn resume_failed_handovers(&mut self) {
         let was_waiting = |role: &&ServiceName| {
-            let record = self.known_handover(role).filter(|record| record.final_score.is_none());
+            let record = self.known_handover(role).filter(|record| record.kind == HandoverKind::CatchUp);
             !self.roles.handover_records.contains_key(*role)
                 && record.is_some_and(|record| self.ready_node(role) == Some(&record.node))
         };
@@ -108,7 +130,7 @@ impl Primary {
     /// Suspends a change from the end of its replica until the next promotion. Runs before placement.
     pub(super) fn update_suspensions(&mut self) {
         let suspended = self.all_roles().filter_map(|(role, replicas, _)| {
-            let record = self.known_handover(&role.name).filter(|record| record.final_score.is_none())?;
+            let record = self.known_handover(&role.name).filter(|record| record.kind == HandoverKind::CatchUp)?;
             let node = Some(record.node).filter(|node| self.members.contains_key(node))?;
             let has_ended = self.units_in(replicas, &[UnitState::Ready]).all(|(_, at)| *at != node);
             let lasts = self.roles.suspensions.contains_key(&role.name) && self.ready_node(&role.name).is_none();
@@ -123,21 +145,24 @@ impl Primary {
         }
     }
 
-    /// Returns the node for which a replica with this score must wait: its replica is on its way back, or an operator keeps
+    /// Returns the node for which the other replicas must wait: its replica is on its way back, or an operator keeps
     /// it from starting. Nobody waits for a lost node, or for a replica that keeps failing.
-    pub(super) fn awaited_node(&self, role: &ServiceName, replicas: &ServiceName, score: i64) -> Option<NodeName> {
-        let record = self.known_handover(role).filter(|record| record.final_score.is_none_or(|last| score < last))?;
-        let (node, service) = (record.node, self.catalog.services.get(replicas)?);
+    pub(super) fn awaited_node(&self, role: &ServiceName, replicas: &ServiceName) -> Option<NodeName> {
+        let (HandoverRecord { node, kind }, service) =
+            self.known_handover(role).zip(self.catalog.services.get(replicas))?;
         let Some((slot, _)) = of_service(&self.placement.units, replicas).find(|(_, at)| *at == node) else {
             let is_excluded = self.catalog.drained.contains_key(&node) || !self.is_selected(service, &node);
-            return (is_excluded && record.final_score.is_some()).then_some(node);
+            return (kind == HandoverKind::Drain || kind == HandoverKind::Stop && is_excluded).then_some(node);
         };
         let is_starting = |unit: &UnitReport| {
             !matches!(unit.state, UnitState::Ready | UnitState::Failed)
                 && unit.tries <= service.restart.tries
                 && !unit.safety.is_stuck
         };
-        self.unit(slot, &node).is_some_and(is_starting).then_some(node)
+        let lacks_score = kind != HandoverKind::Stop
+            && self.active_nodes(replicas).contains(&node)
+            && self.replica(replicas, &node).is_some_and(|state| state.score.is_none());
+        (lacks_score || self.unit(slot, &node).map_or(kind == HandoverKind::Drain, is_starting)).then_some(node)
     }
 
     /// Lets those replicas and their requirements start, and their roles too if they still have the most data.

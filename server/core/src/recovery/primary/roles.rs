@@ -184,8 +184,7 @@ impl Primary {
         // An instance from before the service had a role may accept writes, and has no score.
         let mut live = self.units_in(replicas, &[UnitState::Starting, UnitState::Ready, UnitState::Stopping]);
         let outdated = live.find(|(unit, node)| unit.version != 0 && self.replica(replicas, node).is_none());
-        let better =
-            |score: i64| self.retained_node(role).cloned().or_else(|| self.awaited_node(role, replicas, score));
+        let best = self.retained_node(role).cloned().or_else(|| self.awaited_node(role, replicas));
         let mut all = BTreeMap::new();
         let is_staying = |(unit, node): &(&UnitReport, &NodeName)| {
             active.contains(*node) && !self.roles.ending.contains(&(unit.slot.clone(), (*node).clone()))
@@ -195,7 +194,7 @@ impl Primary {
                 _ if let Some((_, other)) = outdated => Eligibility::Barred(Obstacle::OutdatedInstance(other.clone())),
                 None => Eligibility::Barred(Obstacle::NoScore),
                 Some(score @ ..0) => Eligibility::Barred(Obstacle::NegativeScore(score)),
-                Some(score) if let Some(best) = better(score).filter(|best| best != node && !is_forced(node)) => {
+                _ if let Some(best) = best.clone().filter(|best| best != node && !is_forced(node)) => {
                     Eligibility::Barred(Obstacle::Lag(best))
                 }
                 Some(score) if has_enough || is_forced(node) => Eligibility::Score(score),

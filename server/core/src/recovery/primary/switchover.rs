@@ -43,6 +43,8 @@ pub struct SwitchoverPlan {
 pub(super) struct RunningSwitchover {
     pub(super) to: NodeName,
     pub(super) is_forced: bool,
+    /// Whether no operator has chosen the target, so that it must have the highest score.
+    pub(super) is_automatic: bool,
     /// Whether the target has begun its promotion, or has failed to catch up.
     pub(super) is_tried: bool,
 }
@@ -62,7 +64,7 @@ impl Primary {
             self.restarts.insert((slot.clone(), to.clone()));
         }
         self.roles.failed_handovers.remove(&slot.service);
-        self.roles.switchovers.insert(slot, RunningSwitchover { to, is_forced, is_tried: false });
+        self.roles.switchovers.insert(slot, RunningSwitchover { to, is_forced, is_automatic: false, is_tried: false });
     }
 
     /// Ends the switchovers that have had their attempt, or whose target cannot be promoted any more.
@@ -223,7 +225,8 @@ impl Primary {
         });
         if let Some((slot, to)) = found {
             self.roles.pauses.insert(slot.clone(), now + FOLLOWER_PAUSE);
-            self.begin_switchover(slot, to, false);
+            self.begin_switchover(slot.clone(), to, false);
+            self.roles.switchovers.entry(slot).and_modify(|moving| moving.is_automatic = true);
             self.roles.check_at(now);
         }
     }

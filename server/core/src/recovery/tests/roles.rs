@@ -314,25 +314,27 @@ fn p4_only_an_operator_starts_a_replica_on_a_node_without_data() {
         cluster.direct(Directive::Move(slot.clone(), node("n4"))).unwrap();
         cluster.run_with_scores([9, 9, 5], 5);
         assert_eq!(cluster.replica_on("n4"), Some(slot));
-        assert_eq!(cluster.data_nodes(), NODES, "n4 has yet to catch up");
-        cluster.run_with_scores([0, 0, 0], 1);
         assert_eq!(cluster.data_nodes(), ["n2", "n3", "n4"]);
     }
 }
 
 #[test]
 fn p4_lagging_replicas_wait_for_the_holder_that_was_drained_last() {
-    for (score, expected) in [(5, "n1"), (9, "n3")] {
+    for is_off in [false, true] {
         let mut cluster = Cluster::with_role();
         cluster.edit(NODES.map(|host| Edit::Drain(node(host), Some(String::new()))).into());
         cluster.run_with_scores([9, 5, 5], 30);
         assert!(cluster.running.is_empty(), "{:?}", cluster.log);
+        if is_off {
+            cluster.kill_node("n1");
+            cluster.run_transition();
+        }
         for host in ["n2", "n3", "n1"] {
             assert_eq!(cluster.replica_on("n1"), None);
             cluster.edit(vec![Edit::Drain(node(host), None)]);
-            cluster.run_with_scores([9, 5, score], 10);
+            cluster.run_with_scores([10, 5, 9], 10);
         }
-        assert_eq!(cluster.take_promotions(), [expected]);
+        assert_eq!(cluster.take_promotions().concat(), if is_off { "" } else { "n1" });
     }
 }
 
@@ -468,4 +470,32 @@ fn p4_waiting_drain_outlasts_a_shutdown() {
     power_failure(&mut cluster);
     cluster.run_with_scores([9, 5, 5], 20);
     assert_eq!(cluster.take_promotions(), ["n1", "n1"]);
+}
+
+#[test]
+fn p4_undrain_accepts_no_loss_while_the_score_command_fails() {
+    let mut cluster = Cluster::with_role();
+    drain(&mut cluster);
+    cluster.run_with_scores([FAILS, 5, 5], 20);
+    cluster.edit(vec![Edit::Drain(node("n1"), None)]);
+    cluster.run_with_scores([FAILS, 5, 5], 20);
+    cluster.run_with_scores([9, 5, 5], 5);
+    assert_eq!(cluster.take_promotions(), ["n1"]);
+}
+
+#[test]
+fn undrains_leave_a_waiting_holder_alone() {
+    for (scores, holder, other) in [([9, 5, 5], "n1", "n3"), ([5, 5, 9], "n3", "n1")] {
+        let mut cluster = Cluster::new(&NODES, vec![database(3)]);
+        cluster.run_with_scores(scores, 5);
+        for reason in [Some(String::new()), None] {
+            cluster.take_log();
+            for host in [other, holder] {
+                cluster.edit(vec![Edit::Drain(node(host), reason.clone())]);
+                cluster.run_with_scores(scores, 20);
+                assert_eq!(cluster.replica_on(other).is_some(), reason.is_none(), "{:?}", cluster.log);
+            }
+        }
+        assert!(cluster.log.iter().all(|line| !line.starts_with(holder)), "{:?}", cluster.log);
+    }
 }
