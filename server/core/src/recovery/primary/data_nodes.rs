@@ -21,6 +21,11 @@ use crate::{
     },
 };
 
+/// Stands for the id of a node whose replica has yet to catch up.
+const CATCHING_UP: &str = "catching-up";
+/// Stands for the id of a node whose replica has moved away. It may return if its start on the new node fails.
+const REPLACED: &str = "replaced";
+
 impl Primary {
     /// Returns the services whose replicas stay with their data, each with its number of instances.
     fn services_with_data(&self) -> impl Iterator<Item = (&Service, usize)> {
@@ -78,7 +83,7 @@ impl Primary {
         self.services_with_data().find_map(|(service @ Service { name, .. }, count)| {
             let (known, replacements) = (self.recorded_nodes(name), self.replacements(name, count));
             let id = |node: &NodeName| match replacements.contains(node) && !self.has_caught_up(service, node) {
-                true => String::from("catching-up"),
+                true => CATCHING_UP.into(),
                 false => self.short_id(node),
             };
             let ready = of_service(&self.placement.units, name).filter(|(slot, node)| self.is_ready(slot, node));
@@ -87,6 +92,7 @@ impl Primary {
             if ready.len() == count && ready.keys().any(|node| self.has_caught_up(service, node)) {
                 nodes.retain(|node, _| self.replica(name, node).is_some());
             }
+            self.note_starting_replacements(name, count, &mut nodes);
             nodes.extend(ready);
             (nodes != known).then(|| {
                 let value = Vec::from_iter(nodes.iter().map(|(node, id)| format!("{node}={id}"))).join(" ");
@@ -94,6 +100,23 @@ impl Primary {
                 ChangeKind::Attribute { key: AttributeKey::data_nodes(name), attribute }
             })
         })
+    }
+
+    /// Notes a move before the new replica is ready, since that may confirm writes in place of the old one already.
+    fn note_starting_replacements(&self, service: &ServiceName, count: usize, nodes: &mut BTreeMap<NodeName, String>) {
+        let placed: BTreeSet<_> = of_service(&self.placement.units, service).map(|(_, node)| node).collect();
+        let new = &placed & &self.replacements(service, count);
+        if new.is_empty() || self.ready_node(&service.role()).is_none() {
+            return;
+        }
+        for node in new {
+            nodes.entry(node.clone()).or_insert_with(|| CATCHING_UP.into());
+        }
+        for (node, id) in nodes {
+            if placed.len() == count && !placed.contains(node) && self.replica(service, node).is_none() {
+                *id = REPLACED.into();
+            }
+        }
     }
 
     /// Returns the reason why a replica must not move to a node.
@@ -118,8 +141,9 @@ impl Primary {
         for (service, _) in self.services_with_data() {
             let group = self.catalog.group_chain(service).filter(|of| of.placement.count == service.placement.count);
             for member in group {
-                let nodes =
-                    self.recorded_nodes(&service.name).into_keys().filter(|node| self.is_selected(service, node));
+                let mut recorded = self.recorded_nodes(&service.name);
+                recorded.retain(|_, id| id != REPLACED || self.ready_node(&service.name.role()).is_some());
+                let nodes = recorded.into_keys().filter(|node| self.is_selected(service, node));
                 facts.data_nodes.entry(member.name.clone()).or_default().extend(nodes);
             }
         }

@@ -499,3 +499,15 @@ fn undrains_leave_a_waiting_holder_alone() {
         assert!(cluster.log.iter().all(|line| !line.starts_with(holder)), "{:?}", cluster.log);
     }
 }
+
+#[test]
+fn p4_move_outlasts_a_power_failure_before_its_replica_is_ready() {
+    let mut cluster = Cluster::with_role();
+    cluster.add_spare();
+    cluster.hangs.insert((node("n4"), "db".into()));
+    cluster.direct(Directive::Move(cluster.replica_on("n3").unwrap(), node("n4"))).unwrap();
+    cluster.run_with_scores([9, 5, 5], 1);
+    cluster.kill_node("n1");
+    power_failure(&mut cluster);
+    assert_eq!(["n3", "n4"].map(|host| cluster.replica_on(host).is_some()), [false, true]);
+}
