@@ -159,7 +159,7 @@ test_mariadb_changes_roles() {
 
 # shellcheck source=/dev/null
 test_postgres_keeps_confirmed_rows() {
-  export EXAMPLE=$HERE/../examples/postgres AWAIT_SECONDS=180
+  export EXAMPLE=$HERE/../examples/postgres
   for file in "$EXAMPLE"/{database,steps,quorate}.sh; do source "$file"; done
   # A lost node may have begun the timelines up to the recorded one, so no promotion must use them.
   # shellcheck disable=SC2329 # run_steps calls it

@@ -66,7 +66,7 @@ async fn power_off(caller: &Caller, node: NodeName, level: u32) -> Result<(), Ap
         }
         // A test cannot wait for lagging replicas, and a switchover can (P4).
         DepartureVerdict::KeepsQuorum(_) if is_promoted(caller, &target.name).await? => {
-            ("promoted", "the node has a promoted role: move it first, with `quorate service switchover` or a drain")
+            ("promoted", "the node has a promoted role: move it first, with a switchover or a drain")
         }
         DepartureVerdict::KeepsQuorum(_) => {
             caller.change_fencing(database.epoch, vec![FenceChange::BeginTest(target.clone(), level)]).await?;

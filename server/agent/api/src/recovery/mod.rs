@@ -128,7 +128,6 @@ impl RecoveryRpc {
         })
     }
 
-    /// Returns the state of recovery.
     async fn explain(&self, request: ExplainRecoveryRequest) -> Result<ExplainRecoveryResponse, ApiError> {
         for (field, names) in [("failed_nodes", &request.failed_nodes), ("drained_nodes", &request.drained_nodes)] {
             self.check_members(field, names)?;

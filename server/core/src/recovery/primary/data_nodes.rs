@@ -126,7 +126,7 @@ impl Primary {
         match unplaced.filter(|_| !self.placement.unplaced.contains_key(slot)) {
             _ if self.is_live_on(slot, to) => None,
             _ if self.replica(&slot.service, to).is_some() => {
-                Some(format!("{to} has another instance; `quorate service switchover` moves the role"))
+                Some(format!("{to} has another instance; `quorate service switchover {} --to {to}` moves the role", slot.service))
             }
             Some(other) => Some(format!("{other:?} runs nowhere, and would take its place: move that one first")),
             None if count == 1 && self.ready_node(&slot.service.role()).is_some() => {
