@@ -5276,7 +5276,7 @@ pub mod fencing_service_client {
         /// status of its nodes, and a retry is safe. With it, a retry may switch the node off twice.
         ///
         /// Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no fence agent, maintenance, another test, an absent node, a
-        /// transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
+        /// promoted node, a transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
         pub async fn test_fencing(
             &mut self,
             request: impl tonic::IntoRequest<super::TestFencingRequest>,
@@ -5370,7 +5370,7 @@ pub mod fencing_service_server {
         /// status of its nodes, and a retry is safe. With it, a retry may switch the node off twice.
         ///
         /// Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no fence agent, maintenance, another test, an absent node, a
-        /// transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
+        /// promoted node, a transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
         async fn test_fencing(
             &self,
             request: tonic::Request<super::TestFencingRequest>,
@@ -16852,7 +16852,7 @@ pub mod role_service_client {
             self.inner.unary(req, path, codec).await
         }
         /// Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry. Needs the
-        /// feature `roles`.
+        /// feature `roles`. Only the cluster writes names that begin with `quorate-nodes-` or `quorate-primary-`.
         ///
         /// Errors: BAD_REQUEST, NODE_NOT_FOUND (with `until_reboot`, the node must be a member), LIMIT_REACHED (all attributes
         /// together have at most 1 MiB), QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
@@ -16920,7 +16920,7 @@ pub mod role_service_server {
             tonic::Status,
         >;
         /// Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry. Needs the
-        /// feature `roles`.
+        /// feature `roles`. Only the cluster writes names that begin with `quorate-nodes-` or `quorate-primary-`.
         ///
         /// Errors: BAD_REQUEST, NODE_NOT_FOUND (with `until_reboot`, the node must be a member), LIMIT_REACHED (all attributes
         /// together have at most 1 MiB), QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.

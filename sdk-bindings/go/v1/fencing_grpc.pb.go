@@ -47,7 +47,7 @@ type FencingServiceClient interface {
 	// status of its nodes, and a retry is safe. With it, a retry may switch the node off twice.
 	//
 	// Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no fence agent, maintenance, another test, an absent node, a
-	// transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
+	// promoted node, a transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
 	TestFencing(ctx context.Context, in *TestFencingRequest, opts ...grpc.CallOption) (*TestFencingResponse, error)
 	// Records an operator's word that a lost node is off, so that its instances start elsewhere. If that is wrong, they
 	// run twice. Blocks until the record is on disk. Safe to retry with `epoch`.
@@ -125,7 +125,7 @@ type FencingServiceServer interface {
 	// status of its nodes, and a retry is safe. With it, a retry may switch the node off twice.
 	//
 	// Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no fence agent, maintenance, another test, an absent node, a
-	// transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
+	// promoted node, a transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
 	TestFencing(context.Context, *TestFencingRequest) (*TestFencingResponse, error)
 	// Records an operator's word that a lost node is off, so that its instances start elsewhere. If that is wrong, they
 	// run twice. Blocks until the record is on disk. Safe to retry with `epoch`.

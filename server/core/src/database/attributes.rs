@@ -34,10 +34,16 @@ impl AttributeKey {
         Self { name: format!("quorate-nodes-{service}"), node: None, until_reboot: false }
     }
 
-    /// Returns the key of the attribute that names the node that has yet to hand over a service's role.
+    /// Returns the key of the attribute that names the node whose replica of a service was promoted last.
     #[must_use]
     pub fn handover(service: &ServiceName) -> Self {
-        Self { name: format!("quorate-handover-{}", service.without_role()), node: None, until_reboot: false }
+        Self { name: format!("quorate-primary-{}", service.without_role()), node: None, until_reboot: false }
+    }
+
+    /// Returns whether the attribute is one of these records, which only the cluster writes.
+    #[must_use]
+    pub fn is_record(&self) -> bool {
+        ["quorate-nodes-", "quorate-primary-"].iter().any(|prefix| self.name.starts_with(prefix))
     }
 }
 
@@ -72,7 +78,8 @@ impl Attributes {
         self.0.get(key).map(|attribute| attribute.value.as_str())
     }
 
-    /// Sets an attribute, or deletes it. Returns false, and sets nothing, if there is no room.
+    /// Sets an attribute, or deletes it. Returns false, and sets nothing, if there is no room. Records always have room:
+    /// the number of services limits them.
     pub fn set(&mut self, key: AttributeKey, attribute: Option<Attribute>) -> bool {
         let entries = Arc::make_mut(&mut self.0);
         let Some(attribute) = attribute else {
@@ -82,12 +89,14 @@ impl Attributes {
         if key.until_reboot {
             entries.retain(|other, old| other.node != key.node || old.is_valid(other, Some(attribute.machine)));
         }
-        let others = entries.iter().filter(|(other, _)| **other != key).chain([(&key, &attribute)]);
+        let others =
+            entries.iter().filter(|(other, _)| **other != key && !other.is_record()).chain([(&key, &attribute)]);
         let bytes: usize = others.map(|(key, entry)| OVERHEAD_BYTES + key.name.len() + entry.value.len()).sum();
-        if bytes <= MAX_TOTAL_BYTES {
+        let has_room = bytes <= MAX_TOTAL_BYTES || key.is_record();
+        if has_room {
             entries.insert(key, attribute);
         }
-        bytes <= MAX_TOTAL_BYTES
+        has_room
     }
 
     /// Returns the promotion score that a resource agent has stored for a node with this machine number. A score until
@@ -107,7 +116,7 @@ impl Attributes {
     }
 
     /// Deletes the promotion scores of a service, and the records of its nodes and its handover.
-    pub fn remove_scores(&mut self, service: &ServiceName) {
+    pub fn remove_service(&mut self, service: &ServiceName) {
         let names = [score_name(service), AttributeKey::handover(service).name, AttributeKey::data_nodes(service).name];
         if self.0.keys().any(|key| names.contains(&key.name)) {
             Arc::make_mut(&mut self.0).retain(|key, _| !names.contains(&key.name));
@@ -149,7 +158,7 @@ mod tests {
         assert_eq!([1, 2].map(|boot| attributes.score(&db, &node, Some(boot))), [Some(7), Some(-INFINITY)]);
         set(&mut attributes, "other", Some(2), "x");
         assert_eq!(attributes.iter().count(), 2, "the first attribute of a boot deletes those of earlier ones");
-        attributes.remove_scores(&db);
+        attributes.remove_service(&db);
         assert_eq!(attributes.score(&db, &node, None), None);
     }
 
@@ -172,5 +181,6 @@ mod tests {
         assert!((200..256).contains(&count), "{count}");
         assert!(set(&mut attributes, "a0", None, &value));
         assert_eq!(attributes.iter().count(), count);
+        assert!(set(&mut attributes, "quorate-nodes-db", None, &value));
     }
 }

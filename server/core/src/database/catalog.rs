@@ -224,7 +224,7 @@ impl Catalog {
                 Edit::Remove(name) => {
                     self.remove(&name.role());
                     self.remove(&name);
-                    self.attributes.remove_scores(&name);
+                    self.attributes.remove_service(&name);
                 }
                 Edit::SetIntent(name, Some(intent)) => drop(self.stop_intents.insert(name, intent)),
                 Edit::SetIntent(name, None) => drop(self.stop_intents.remove(&name)),

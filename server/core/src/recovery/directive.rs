@@ -44,7 +44,7 @@ pub enum DirectiveError {
     /// The instance stays with the first member of its group, which is this service.
     Follows(ServiceName),
     /// The role or its replica cannot move, for this reason.
-    NoSwitchover(String),
+    RoleObstacle(String),
 }
 
 /// An operator's request for a switchover.

@@ -217,7 +217,7 @@ impl Primary {
             .filter(|duty| report.state == UnitState::Claiming && duty.holder.name != *node);
         let reason = match (duty, duty.and_then(|_| claims::path(slot))) {
             _ if report.state == UnitState::Ready
-                && let Some(reason) = self.handover_wait(slot, node) =>
+                && let Some(reason) = self.handover_wait(slot, node).or_else(|| self.catch_up_wait(slot, node)) =>
             {
                 reason
             }
@@ -385,7 +385,7 @@ impl Primary {
             return Err(DirectiveError::Stopped);
         }
         if let Some(reason) = self.replica_move_obstacle(slot, node) {
-            return Err(DirectiveError::NoSwitchover(reason));
+            return Err(DirectiveError::RoleObstacle(reason));
         }
         let (mut facts, at) = (self.facts(), (slot.clone(), node.clone()));
         facts.immobile.clear();

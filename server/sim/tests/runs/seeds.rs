@@ -243,6 +243,8 @@ const REGRESSIONS: &[(u64, RunConfig)] = &[
     // A role followed its address to a replica with a lower score (P4).
     (51137, RunConfig::ROLES),
     (51148, RunConfig::ROLES),
+    // A halted change went on in the quiet time of the run (P5).
+    (63308, RunConfig::ROLES),
 ];
 
 const SMALL: RunConfig = RunConfig::SMALL;

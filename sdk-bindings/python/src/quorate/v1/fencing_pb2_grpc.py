@@ -87,7 +87,7 @@ class FencingServiceServicer(object):
         status of its nodes, and a retry is safe. With it, a retry may switch the node off twice.
 
         Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no fence agent, maintenance, another test, an absent node, a
-        transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
+        promoted node, a transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

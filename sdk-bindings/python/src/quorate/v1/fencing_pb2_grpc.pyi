@@ -51,7 +51,7 @@ class FencingServiceStub:
     status of its nodes, and a retry is safe. With it, a retry may switch the node off twice.
 
     Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no fence agent, maintenance, another test, an absent node, a
-    transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
+    promoted node, a transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
     """
     ConfirmFenced: _grpc.UnaryUnaryMultiCallable[_fencing_pb2.ConfirmFencedRequest, _fencing_pb2.ConfirmFencedResponse]
     """Records an operator's word that a lost node is off, so that its instances start elsewhere. If that is wrong, they
@@ -84,7 +84,7 @@ class FencingServiceAsyncStub(FencingServiceStub):
     status of its nodes, and a retry is safe. With it, a retry may switch the node off twice.
 
     Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no fence agent, maintenance, another test, an absent node, a
-    transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
+    promoted node, a transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
     """
     ConfirmFenced: _aio.UnaryUnaryMultiCallable[_fencing_pb2.ConfirmFencedRequest, _fencing_pb2.ConfirmFencedResponse]  # type: ignore[assignment]
     """Records an operator's word that a lost node is off, so that its instances start elsewhere. If that is wrong, they
@@ -132,7 +132,7 @@ class FencingServiceServicer(metaclass=_abc_1.ABCMeta):
         status of its nodes, and a retry is safe. With it, a retry may switch the node off twice.
 
         Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no fence agent, maintenance, another test, an absent node, a
-        transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
+        promoted node, a transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
         """
 
     @_abc_1.abstractmethod

@@ -38,6 +38,9 @@ pub(super) async fn list(caller: &Caller, name: String) -> Result<Vec<v1::Attrib
 pub(super) async fn set(caller: &Caller, request: SetAttributeRequest) -> Result<(), ApiError> {
     let given = request.attribute.ok_or_else(|| ApiError::bad_request("attribute", "is missing"))?;
     let key = check(&given)?;
+    if key.is_record() {
+        return Err(ApiError::bad_request("attribute.name", "only the cluster writes this record of a role"));
+    }
     caller.use_features(Features::ROLES).await?;
     let query = AttributeQuery { name: given.name, node: given.node_name };
     let known = read(caller, query.clone()).await?;

@@ -363,7 +363,7 @@ fn refusal(error: &DirectiveError) -> Option<Kind> {
         DirectiveError::Obstacle(obstacle) => {
             (R::CannotMove, format!("the instance cannot run on that node: {obstacle}"))
         }
-        DirectiveError::NoSwitchover(reason) => (R::CannotMove, reason.clone()),
+        DirectiveError::RoleObstacle(reason) => (R::CannotMove, reason.clone()),
         DirectiveError::WouldReturn => {
             (R::CannotMove, "the instance would move back at once: its definition places it on another node".to_owned())
         }

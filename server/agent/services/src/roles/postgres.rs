@@ -25,7 +25,12 @@ fn find_server(folder: &Path) -> io::Result<Option<OsString>> {
     for entry in fs::read_dir("/proc")? {
         let pid = entry?.file_name();
         let process = Path::new("/proc").join(&pid);
-        let name = fs::read_to_string(process.join("comm")).unwrap_or_default();
+        let name = match fs::read(process.join("comm")) {
+            Ok(name) => String::from_utf8_lossy(&name).into_owned(),
+            // The entry is no process, or the process has ended.
+            Err(_) if !process.join("comm").exists() => continue,
+            Err(error) => return Err(error),
+        };
         if name.contains("postgres") || name.contains("postmaster") {
             match identity(&process.join("cwd")) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}

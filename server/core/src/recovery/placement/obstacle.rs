@@ -109,9 +109,7 @@ impl fmt::Display for Obstacle {
             Self::Ticket(ticket) => write!(f, "this cluster does not have the ticket {ticket}"),
             Self::Unlisted => f.write_str("not among the nodes of the service"),
             Self::Site(reason) => f.write_str(reason),
-            Self::NoData => {
-                f.write_str("the data is on other nodes (only an operator's move starts an instance here)")
-            }
+            Self::NoData => f.write_str("the data is on other nodes (only an operator's move starts an instance here)"),
             Self::NoReplica => f.write_str("its instance there is not ready"),
             Self::OutdatedInstance(node) => write!(f, "the instance on {node} has yet to restart as a replica"),
             Self::Lag(node) => {

@@ -65,6 +65,13 @@ impl Primary {
         }
     }
 
+    /// Returns the note for a ready replica that takes the place of another, and does not count yet.
+    pub(in crate::recovery) fn catch_up_wait(&self, slot: &Slot, node: &NodeName) -> Option<String> {
+        self.replica(&slot.service, node)?;
+        let is_behind = self.recorded_nodes(&slot.service).get(node)? == CATCHING_UP;
+        is_behind.then(|| "catches up, and does not count for promoted.min_ready yet".into())
+    }
+
     fn has_caught_up(&self, service: &Service, node: &NodeName) -> bool {
         let Some((replicas, rules)) = service.role().and_then(|role| role.as_role()) else { return false };
         let score = |node: &NodeName| self.score(replicas, rules, node);
@@ -125,9 +132,10 @@ impl Primary {
         let unplaced = self.placement.unplaced.range(Slot::all_of(&slot.service)).next().map(|(other, _)| other);
         match unplaced.filter(|_| !self.placement.unplaced.contains_key(slot)) {
             _ if self.is_live_on(slot, to) => None,
-            _ if self.replica(&slot.service, to).is_some() => {
-                Some(format!("{to} has another instance; `quorate service switchover {} --to {to}` moves the role", slot.service))
-            }
+            _ if self.replica(&slot.service, to).is_some() => Some(format!(
+                "{to} has another instance; `quorate service switchover {} --to {to}` moves the role",
+                slot.service
+            )),
             Some(other) => Some(format!("{other:?} runs nowhere, and would take its place: move that one first")),
             None if count == 1 && self.ready_node(&slot.service.role()).is_some() => {
                 Some("no other instance has its data; add one first".into())
@@ -140,11 +148,11 @@ impl Primary {
     pub(super) fn add_data_facts(&self, facts: &mut PlacementFacts) {
         for (service, _) in self.services_with_data() {
             let group = self.catalog.group_chain(service).filter(|of| of.placement.count == service.placement.count);
+            let (mut recorded, has_holder) =
+                (self.recorded_nodes(&service.name), self.ready_node(&service.name.role()).is_some());
+            recorded.retain(|node, id| (id != REPLACED || has_holder) && self.is_selected(service, node));
             for member in group {
-                let mut recorded = self.recorded_nodes(&service.name);
-                recorded.retain(|_, id| id != REPLACED || self.ready_node(&service.name.role()).is_some());
-                let nodes = recorded.into_keys().filter(|node| self.is_selected(service, node));
-                facts.data_nodes.entry(member.name.clone()).or_default().extend(nodes);
+                facts.data_nodes.entry(member.name.clone()).or_default().extend(recorded.keys().cloned());
             }
         }
     }

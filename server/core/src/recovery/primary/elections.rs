@@ -10,7 +10,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::Primary;
+use super::{Primary, switchover::SwitchoverCause};
 use crate::{
     recovery::placement::of_service,
     types::{
@@ -36,24 +36,26 @@ pub(super) struct RunningElection {
     active: BTreeSet<NodeName>,
     /// The end of the candidate's time to catch up.
     catch_up_end: Instant,
+    /// Whether that time is over, and the candidate still lags.
+    pub(super) is_overdue: bool,
 }
 
 impl Primary {
     /// Ends the elections whose promotion has begun, and the switchovers that have had their attempt. Runs before placement.
     pub(super) fn end_elections(&mut self, now: Instant) {
-        for (replicas, election) in core::mem::take(&mut self.roles.elections) {
+        for (replicas, mut election) in core::mem::take(&mut self.roles.elections) {
             let candidate = self.replica(&replicas, &election.order.candidate);
             let is_used = candidate.is_some_and(|state| state.used_election == election.order.id);
             let is_valid = candidate.is_some_and(|state| state.is_candidate) && !is_used;
-            let has_missed = !election.order.is_won
+            election.is_overdue = !election.order.is_won
                 && now >= election.catch_up_end
                 && self.is_complete(&replicas, &election)
                 && self.is_behind(&election);
             let switchover = self.roles.switchovers.get_mut(&election.slot);
             if let Some(switchover) = switchover.filter(|moving| moving.to == election.order.candidate) {
-                switchover.is_tried |= is_used || has_missed;
+                switchover.is_tried |= is_used || election.is_overdue;
             }
-            if has_missed {
+            if election.is_overdue {
                 self.fail_handover(&election.slot.service);
             }
             if is_valid {
@@ -76,7 +78,6 @@ impl Primary {
         let Some((replicas, rules)) = self.service_of(&election.slot).and_then(|role| role.as_role()) else {
             return false;
         };
-        let is_forced = self.roles.switchovers.get(&election.slot).is_some_and(|moving| moving.is_forced);
         let own = self.score(replicas, rules, &election.order.candidate);
         // The other holders of the role, present or planned, need not be caught up with.
         let is_holder =
@@ -89,10 +90,12 @@ impl Primary {
                 && of_service(&self.placement.units, replicas).any(|(_, at)| at == node)
         };
         let has_better = others.any(|node| self.last_score(replicas, rules, node) > own)
-            || self.roles.suspensions.get(&election.slot.service).is_some_and(|node| !election.active.contains(node))
             || self.roles.last_holders.get(&election.slot.service).is_some_and(may_return);
-        let is_automatic = self.roles.switchovers.get(&election.slot).is_some_and(|moving| moving.is_automatic);
-        (rules.has_score_command || is_automatic) && !is_forced && has_better
+        match self.roles.switchovers.get(&election.slot).map(|moving| moving.cause) {
+            Some(SwitchoverCause::Force) => false,
+            Some(SwitchoverCause::Follower) => has_better,
+            Some(SwitchoverCause::Request) | None => rules.has_score_command && has_better,
+        }
     }
 
     /// Begins and decides elections, and notes what dependents wait for. `ending` has the instances that must stop.
@@ -158,7 +161,9 @@ impl Primary {
         self.roles.election_count += 1;
         let (id, former) = ((self.epoch.0 << 32) + self.roles.election_count, &self.former_holders(replicas) & &active);
         let order = Election { id, candidate, former, is_won: false };
-        self.roles.elections.insert(replicas.clone(), RunningElection { order, slot, active, catch_up_end });
+        self.roles
+            .elections
+            .insert(replicas.clone(), RunningElection { order, slot, active, catch_up_end, is_overdue: false });
     }
 
     fn is_announced(&self, replicas: &ServiceName, promoted: &BTreeSet<NodeName>) -> bool {

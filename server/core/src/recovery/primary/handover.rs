@@ -3,7 +3,7 @@
 
 use alloc::{collections::BTreeSet, format, string::String, sync::Arc, vec, vec::Vec};
 
-use super::Primary;
+use super::{Primary, switchover::SwitchoverCause};
 use crate::{
     recovery::placement::{Obstacle, PlacementFacts, of_service},
     types::{
@@ -17,8 +17,9 @@ use crate::{
 #[derive(Clone, Hash, Debug)]
 pub(super) struct FailedHandover {
     replica: (Slot, NodeName),
-    /// The score that another replica must reach before the next attempt.
-    score: i64,
+    /// The score that another replica must reach before the next attempt. None if all others have failed to promote:
+    /// an operator decides then.
+    score: Option<i64>,
     /// Whether the role can return to the replica. If not, the replica stops, and the best other one is promoted.
     can_return: bool,
 }
@@ -39,7 +40,23 @@ impl Primary {
 
     /// Notes that the candidate for a role has not caught up in time.
     pub(super) fn fail_handover(&mut self, role: &ServiceName) {
+        self.roles.failed_handovers.retain(|other, handover| other != role || handover.can_return);
         self.retain_best_replica(role, |_, _, _| true);
+    }
+
+    /// Returns the replicas and the rules of a role whose handovers can be checked: it has one holder, and a score command.
+    pub(super) fn single_role_with_score(&self, role: &ServiceName) -> Option<(&ServiceName, RoleRules)> {
+        let single = self.catalog.services.get(role).filter(|role| role.is_single())?;
+        single.as_role().filter(|(_, rules)| rules.has_score_command)
+    }
+
+    /// Returns whether other replicas have the data of the one on a node, and all of them keep failing to promote.
+    pub(super) fn fails_elsewhere(&self, role: &ServiceName, node: &NodeName) -> bool {
+        let Some((replicas, rules)) = self.single_role_with_score(role) else { return false };
+        let score = |node: &NodeName| self.score(replicas, rules, node);
+        let failed: BTreeSet<_> = self.units_in(role, &[UnitState::Failed]).map(|(_, at)| at).collect();
+        let mut successors = self.members.keys().filter(|other| *other != node && score(other) >= score(node));
+        failed.iter().any(|other| *other != node) && successors.all(|other| failed.contains(other))
     }
 
     /// Keeps the best replicas from stopping without a handover, as under a new primary. Returns whether there are any.
@@ -48,7 +65,11 @@ impl Primary {
             self.units_in(&role.name, &[UnitState::Starting, UnitState::Ready, UnitState::Stopping]).next().is_none()
                 && self.catalog.is_wanted(&role.name)
                 && self.roles.elections.get(*replicas).is_none_or(|election| !election.order.is_won)
-                && self.roles.switchovers.range(Slot::all_of(&role.name)).all(|(_, moving)| !moving.is_forced)
+                && self
+                    .roles
+                    .switchovers
+                    .range(Slot::all_of(&role.name))
+                    .all(|(_, moving)| moving.cause != SwitchoverCause::Force)
         };
         let lacks_handover = |primary: &Self, unit: &UnitReport, node: &NodeName| {
             let (replicas, at) = (&unit.slot.service, (unit.slot.clone(), node.clone()));
@@ -73,11 +94,10 @@ impl Primary {
         if self.roles.failed_handovers.contains_key(role) {
             return;
         }
-        let single = self.catalog.services.get(role).filter(|role| role.is_single());
-        let scored = single.and_then(|role| role.as_role()).filter(|(_, rules)| rules.has_score_command);
-        let Some((replicas, rules)) = scored else { return };
+        let Some((replicas, rules)) = self.single_role_with_score(role) else { return };
         let found = self.units_in(replicas, &[UnitState::Ready]).filter_map(|(unit, node)| {
             let score = self.last_score(replicas, rules, node).filter(|_| filter(self, unit, node))?;
+            let score = Some(score).filter(|_| !self.fails_elsewhere(role, node));
             Some(FailedHandover { replica: (unit.slot.clone(), node.clone()), score, can_return: true })
         });
         let best = found.filter(|handover| self.is_still_needed(role, handover)).max_by_key(|handover| handover.score);
@@ -93,12 +113,21 @@ impl Primary {
             return false;
         };
         let (slot, node) = &handover.replica;
-        let has_data = |other: &NodeName| other != node && self.score(replicas, rules, other) >= Some(handover.score);
+        // The last holder needs a successor that stays. Any other replica also yields to one that is due to stop.
+        let was_promoted = |node: &NodeName| self.replica(replicas, node).is_some_and(|state| state.was_promoted);
+        let counts = |other: &&NodeName| {
+            !was_promoted(node) || of_service(&self.placement.units, replicas).any(|(_, at)| at == *other)
+        };
+        let has_data = |other: &NodeName| {
+            other != node && handover.score.is_some() && self.score(replicas, rules, other) >= handover.score
+        };
         self.unit(slot, node).is_some_and(|unit| unit.state == UnitState::Ready)
             && !self.due_units(&handover.replica).is_empty()
             && self.promoted_nodes(role).iter().all(|holder| holder == node)
             && !self.must_evacuate(&self.members[node])
-            && !self.active_nodes(replicas).iter().any(has_data)
+            && self.awaited_node(role, replicas).is_none_or(|awaited| awaited == *node)
+            && !self.active_nodes(replicas).iter().filter(counts).any(has_data)
+            && (was_promoted(node) || self.former_holders(replicas).is_empty())
     }
 
     /// Returns the instances that are due to stop, among a replica and all that it requires on its node.
@@ -178,7 +207,9 @@ impl Primary {
             let obstacles = self.placement.unplaced.range(Slot::all_of(role)).flat_map(|(_, all)| all.iter());
             let mut own = obstacles.filter(|(at, _)| at == node);
             *can_return &= of_service(&self.placement.units, role).any(|(_, at)| at == node)
-                || own.any(|(_, obstacle)| matches!(obstacle, Obstacle::NoScore | Obstacle::TooFewReplicas { .. }));
+                || own.any(|(_, obstacle)| {
+                    matches!(obstacle, Obstacle::NoScore | Obstacle::TooFewReplicas { .. } | Obstacle::Maintenance)
+                });
         }
         if self.retained_replicas().count() < retained {
             self.update_placement();
@@ -192,8 +223,12 @@ impl Primary {
     /// Returns the reason why a replica, or its role, stays on a node.
     pub(in crate::recovery) fn handover_wait(&self, slot: &Slot, node: &NodeName) -> Option<String> {
         let name = slot.service.without_role();
-        self.retained_replicas().any(|(role, (_, at))| role.without_role() == name && at == node).then(|| {
-            format!("no other instance has its data yet; `quorate service switchover {name} --force` accepts the loss")
+        let (role, _) = self.retained_replicas().find(|(role, (_, at))| role.without_role() == name && at == node)?;
+        Some(match self.roles.failed_handovers[role].score {
+            None => format!("the other instances fail to promote; `quorate service switchover {name}` tries again"),
+            Some(_) => format!(
+                "no other instance has its data yet; `quorate service switchover {name} --force` accepts the loss"
+            ),
         })
     }
 }

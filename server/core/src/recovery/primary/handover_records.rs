@@ -1,6 +1,7 @@
-//! Records of unfinished handovers. A drain, a move or a new placement keeps the best replica from starting again, so a
-//! crash or a loss of quorum would leave only the lagging ones. An attribute therefore names its node. If that replica
-//! ends, the change is *suspended*: the replica starts there again, and the others wait for it (P4).
+//! Records of the replica with the last write. A drain, a move or a new placement may keep it from starting again, so a
+//! stop, a crash or a loss of quorum would leave only the lagging ones. An attribute therefore names its node until
+//! another replica is promoted. If that replica ends, changes are *suspended*: it starts there again, and the others
+//! wait for it unless it has failed (P4).
 
 use alloc::{
     collections::BTreeSet,
@@ -10,18 +11,18 @@ use alloc::{
     vec::Vec,
 };
 
-use super::Primary;
+use super::{Primary, switchover::SwitchoverCause};
 use crate::{
     database::{
         ChangeKind,
         attributes::{Attribute, AttributeKey},
     },
     recovery::placement::{PlacementFacts, of_service},
-    types::{Instant, NodeName, ServiceName, Slot},
-    wire::{UnitReport, UnitState},
+    types::{Instant, NodeName, Reach, ServiceName, Slot},
+    wire::UnitState,
 };
 
-/// A replica that is due to stop, or has ended since, and has data that the others lack.
+/// The replica that was promoted last.
 #[derive(Clone, Hash, Debug)]
 pub(super) struct HandoverRecord {
     node: NodeName,
@@ -31,6 +32,8 @@ pub(super) struct HandoverRecord {
 /// The way in which such a replica ends. Without a successor no election reads its last score, so it may have any data.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum HandoverKind {
+    /// No stop was due. It ends by a failure, or with its node.
+    Unplanned,
     /// A successor is to catch up. Until then the replica starts again by itself.
     CatchUp,
     /// It stops without a successor, as in a stop of its service.
@@ -42,7 +45,8 @@ enum HandoverKind {
 impl HandoverRecord {
     fn parse(text: &str) -> Option<Self> {
         let (node, kind) = match text.split_once(' ') {
-            None => (text, HandoverKind::CatchUp),
+            None => (text, HandoverKind::Unplanned),
+            Some((node, "handover")) => (node, HandoverKind::CatchUp),
             Some((node, "drain")) => (node, HandoverKind::Drain),
             Some((node, _)) => (node, HandoverKind::Stop),
         };
@@ -51,7 +55,8 @@ impl HandoverRecord {
 
     fn to_text(&self) -> String {
         match self.kind {
-            HandoverKind::CatchUp => self.node.to_string(),
+            HandoverKind::Unplanned => self.node.to_string(),
+            HandoverKind::CatchUp => format!("{} handover", self.node),
             HandoverKind::Stop => format!("{} stop", self.node),
             HandoverKind::Drain => format!("{} drain", self.node),
         }
@@ -59,13 +64,14 @@ impl HandoverRecord {
 }
 
 impl Primary {
-    fn unfinished_handover(&self, role: &ServiceName) -> Option<HandoverRecord> {
-        let single = self.catalog.services.get(role).filter(|role| role.is_single())?;
-        let (replicas, rules) = single.as_role().filter(|(_, rules)| rules.has_score_command)?;
+    fn current_handover(&self, role: &ServiceName) -> Option<HandoverRecord> {
+        let (replicas, _) = self.single_role_with_score(role)?;
         let active = self.active_nodes(replicas);
+        let switchover = self.roles.switchovers.range(Slot::all_of(role)).next().map(|(_, moving)| moving.cause);
         let due = self.units_in(replicas, &[UnitState::Ready]).find(|(unit, node)| {
+            let at = (unit.slot.clone(), (*node).clone());
             self.replica(replicas, node).is_some_and(|state| state.was_promoted)
-                && !self.due_units(&(unit.slot.clone(), (*node).clone())).is_empty()
+                && (switchover.is_some() || self.roles.ending.contains(&at) || !self.due_units(&at).is_empty())
         });
         let current = due.filter(|(_, node)| !self.must_evacuate(&self.members[*node])).map(|(_, node)| {
             let mut placed = of_service(&self.placement.units, replicas);
@@ -79,15 +85,35 @@ impl Primary {
         });
         let retained =
             || self.retained_node(role).map(|node| HandoverRecord { node: node.clone(), kind: HandoverKind::CatchUp });
-        let HandoverRecord { node, kind } = current.or_else(retained).or_else(|| self.known_handover(role))?;
-        let best = self.score(replicas, rules, &node).filter(|_| active.contains(&node));
-        let has_data =
-            |other: &NodeName| *other != node && best.is_some() && self.score(replicas, rules, other) >= best;
-        let is_revoked = due.is_none() && active.contains(&node);
-        let is_over = kind == HandoverKind::CatchUp && active.iter().any(has_data)
-            || self.promoted_nodes(role).iter().any(|holder| *holder != node || is_revoked)
-            || self.roles.switchovers.range(Slot::all_of(role)).any(|(_, moving)| moving.is_forced);
-        (!is_over).then_some(HandoverRecord { node, kind })
+        let known = self.known_handover(role);
+        let replaces_known = |new: &HandoverRecord| {
+            known.as_ref().is_none_or(|old| old.node == new.node || !self.members.contains_key(&old.node))
+        };
+        let planned = current.or_else(|| retained().filter(replaces_known));
+        match self.ready_node(role) {
+            _ if switchover == Some(SwitchoverCause::Force) => None,
+            // A crash, a shutdown or a departure keeps the kind of a change that waits.
+            Some(holder) => planned
+                .or(known.filter(|_| !active.contains(holder) || self.must_evacuate(&self.members[holder])))
+                .filter(|record| record.node == *holder)
+                .or_else(|| Some(HandoverRecord { node: holder.clone(), kind: HandoverKind::Unplanned })),
+            None => planned.or(known),
+        }
+    }
+
+    /// Returns the record, unless this primary has seen its replica fail. A failover must not wait then.
+    fn binding_record(&self, role: &ServiceName) -> Option<HandoverRecord> {
+        let is_binding = |record: &HandoverRecord| {
+            record.kind != HandoverKind::Unplanned
+                || !self.roles.last_holders.contains_key(role) && self.ready_node(role).is_none()
+        };
+        self.known_handover(role).filter(is_binding)
+    }
+
+    /// Returns whether an operator keeps a service from a node.
+    fn is_excluded(&self, name: &ServiceName, node: &NodeName) -> bool {
+        self.catalog.drained.contains_key(node)
+            || self.catalog.services.get(name).is_some_and(|service| !self.is_selected(service, node))
     }
 
     /// Returns the record of the last evaluation, or else of an earlier primary.
@@ -96,11 +122,12 @@ impl Primary {
         self.roles.handover_records.get(role).cloned().unwrap_or_else(recorded)
     }
 
-    /// Notes the unfinished handovers. Runs after placement.
+    /// Updates the records. Runs after placement.
     pub(super) fn update_handover_records(&mut self, now: Instant) {
-        let records = self.all_roles().map(|(role, ..)| (role.name.clone(), self.unfinished_handover(&role.name)));
+        let records = self.all_roles().map(|(role, ..)| (role.name.clone(), self.current_handover(&role.name)));
         self.roles.handover_records = records.collect();
-        if self.roles.suspensions.keys().any(|role| self.known_handover(role).is_none()) {
+        let is_over = |(role, node)| self.binding_record(role).is_none_or(|record| &record.node != node);
+        if self.roles.suspensions.iter().any(is_over) {
             self.roles.check_at(now);
         }
     }
@@ -130,11 +157,13 @@ impl Primary {
     /// Suspends a change from the end of its replica until the next promotion. Runs before placement.
     pub(super) fn update_suspensions(&mut self) {
         let suspended = self.all_roles().filter_map(|(role, replicas, _)| {
-            let record = self.known_handover(&role.name).filter(|record| record.kind == HandoverKind::CatchUp)?;
-            let node = Some(record.node).filter(|node| self.members.contains_key(node))?;
+            let record = self.binding_record(&role.name).filter(|_| self.catalog.is_wanted(&role.name))?;
+            let may_start = record.kind == HandoverKind::CatchUp || !self.is_excluded(replicas, &record.node);
+            let node = Some(record.node).filter(|node| may_start && self.members.contains_key(node))?;
             let has_ended = self.units_in(replicas, &[UnitState::Ready]).all(|(_, at)| *at != node);
             let lasts = self.roles.suspensions.contains_key(&role.name) && self.ready_node(&role.name).is_none();
-            (has_ended || lasts).then(|| (role.name.clone(), node))
+            let mut holders = self.units_in(&role.name, &[UnitState::Ready]);
+            ((has_ended || lasts) && holders.all(|(_, at)| *at == node)).then(|| (role.name.clone(), node))
         });
         let suspended = suspended.collect();
         for (role, node) in core::mem::replace(&mut self.roles.suspensions, suspended) {
@@ -146,23 +175,45 @@ impl Primary {
     }
 
     /// Returns the node for which the other replicas must wait: its replica is on its way back, or an operator keeps
-    /// it from starting. Nobody waits for a lost node, or for a replica that keeps failing.
+    /// it from starting. Nobody waits for a replica that keeps failing, or for a lost node that was meant to run it.
     pub(super) fn awaited_node(&self, role: &ServiceName, replicas: &ServiceName) -> Option<NodeName> {
-        let (HandoverRecord { node, kind }, service) =
-            self.known_handover(role).zip(self.catalog.services.get(replicas))?;
-        let Some((slot, _)) = of_service(&self.placement.units, replicas).find(|(_, at)| *at == node) else {
-            let is_excluded = self.catalog.drained.contains_key(&node) || !self.is_selected(service, &node);
-            return (kind == HandoverKind::Drain || kind == HandoverKind::Stop && is_excluded).then_some(node);
+        let HandoverRecord { node, kind } = self.binding_record(role)?;
+        let is_excluded = kind != HandoverKind::CatchUp && self.is_excluded(replicas, &node);
+        let is_planned = kind != HandoverKind::Unplanned;
+        let fails = |name: &&ServiceName| {
+            let (Some(service), member) = (self.catalog.services.get(*name), &self.members[&node]) else {
+                return false;
+            };
+            let tries = if is_planned { service.restart.tries } else { 0 };
+            let is_down = |network| member.host.networks.get(network) != Some(&Reach::Linked);
+            let mut units = member.units.range(Slot::all_of(name)).map(|(_, unit)| unit);
+            units.any(|unit| unit.state != UnitState::Ready && (unit.tries > tries || unit.safety.is_stuck))
+                || self.failed_probes(&node).any(|(other, _)| other == *name)
+                || service.placement.network.as_ref().is_some_and(is_down)
+                    && of_service(&self.placement.units, name).all(|(_, at)| *at != node)
         };
-        let is_starting = |unit: &UnitReport| {
-            !matches!(unit.state, UnitState::Ready | UnitState::Failed)
-                && unit.tries <= service.restart.tries
-                && !unit.safety.is_stuck
+        let must_wait = if !self.members.contains_key(&node) {
+            kind == HandoverKind::Drain || is_planned && is_excluded
+        } else if self.active_nodes(replicas).contains(&node) {
+            is_planned && self.replica(replicas, &node).is_some_and(|state| state.score.is_none())
+        } else {
+            is_excluded
+                || self.catalog.is_maintained(replicas, &node)
+                || self.units_in(replicas, &[UnitState::Ready]).any(|(_, at)| *at == node)
+                || !self.must_evacuate(&self.members[&node]) && !self.local_requirements(replicas).iter().any(fails)
         };
-        let lacks_score = kind != HandoverKind::Stop
-            && self.active_nodes(replicas).contains(&node)
-            && self.replica(replicas, &node).is_some_and(|state| state.score.is_none());
-        (lacks_score || self.unit(slot, &node).map_or(kind == HandoverKind::Drain, is_starting)).then_some(node)
+        must_wait.then_some(node)
+    }
+
+    /// Returns the recorded node, if its replica works and the candidate has not caught up with it in time.
+    pub(super) fn unreached_node(&self, role: &ServiceName) -> Option<NodeName> {
+        let ((replicas, rules), record) = self.single_role_with_score(role).zip(self.known_handover(role))?;
+        let election = self.roles.elections.get(replicas).filter(|election| election.is_overdue)?;
+        Some(record.node).filter(|node| {
+            self.active_nodes(replicas).contains(node)
+                && !self.must_evacuate(&self.members[node])
+                && self.score(replicas, rules, node) > self.score(replicas, rules, &election.order.candidate)
+        })
     }
 
     /// Lets those replicas and their requirements start, and their roles too if they still have the most data.
@@ -176,7 +227,9 @@ impl Primary {
                 facts.running.retain(|(slot, at)| slot.service != *name || at == node || self.unit(slot, at).is_some());
             }
             let score = |node: &NodeName| self.score(replicas, rules, node);
-            let is_best = self.members.keys().all(|other| other == node || score(other) < score(node));
+            let is_best = self.members.keys().all(|other| other == node || score(other) < score(node))
+                || self.fails_elsewhere(&role.name, node)
+                    && self.members.keys().all(|other| score(other) <= score(node));
             if is_best && self.units_in(&role.name, &[UnitState::Starting]).all(|(_, at)| at == node) {
                 facts.immobile.insert(role.name.clone(), node.clone());
             }

@@ -76,9 +76,13 @@ impl Primary {
                     || is_stray && runs_here(dependency)
                     || service.is_some_and(|service| self.is_available_remotely(dependency, service, node, &ending))
             };
+            let loses_replica = service
+                .and_then(|role| role.as_role())
+                .is_some_and(|(replicas, _)| of_service(&ending, replicas).any(|(_, at)| at == node));
             let keeps_running = self.catalog.is_maintained(&unit.slot.service, node)
                 || awaits_adoption
                 || is_wanted
+                    && !loses_replica
                     && (!self.restarts.contains(&unit_at) || self.is_retained(&unit_at))
                     && !self.catalog.is_finished(&unit.slot, node)
                     && required.all(is_satisfied);

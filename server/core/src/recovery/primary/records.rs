@@ -67,7 +67,11 @@ impl Primary {
                 && !may_get_ready(slot, node)
                 && !self.keeps_record(slot, node)
         };
-        let obsolete = || self.catalog.unsupervised.iter().find(is_obsolete).map(|unit| (unit.clone(), false));
+        // A record keeps its instance in place. Dependents lose theirs first, so that they can stop first.
+        let obsolete = || {
+            let all = self.catalog.unsupervised.iter().rev().filter(is_obsolete);
+            all.max_by_key(|(slot, _)| self.level_of(&slot.service)).map(|unit| (unit.clone(), false))
+        };
         unrecorded.map(|unit| (unit, true)).or_else(obsolete)
     }
 

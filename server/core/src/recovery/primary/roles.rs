@@ -16,8 +16,11 @@ use alloc::{
 };
 
 use super::{
-    Primary, elections::RunningElection, handover::FailedHandover, handover_records::HandoverRecord,
-    switchover::RunningSwitchover,
+    Primary,
+    elections::RunningElection,
+    handover::FailedHandover,
+    handover_records::HandoverRecord,
+    switchover::{RunningSwitchover, SwitchoverCause},
 };
 use crate::{
     database::attributes::{Attribute, AttributeKey},
@@ -44,7 +47,7 @@ pub(super) struct Roles {
     pub(super) last_holders: BTreeMap<ServiceName, (NodeName, i64)>,
     /// The failed handover of each role.
     pub(super) failed_handovers: BTreeMap<ServiceName, FailedHandover>,
-    /// The unfinished handover of each role. Its attribute may be on its way.
+    /// The record of each role. Its attribute may be on its way.
     pub(super) handover_records: BTreeMap<ServiceName, Option<HandoverRecord>>,
     /// The roles whose best replica starts again despite a change, with its node.
     pub(super) suspensions: BTreeMap<ServiceName, NodeName>,
@@ -177,14 +180,17 @@ impl Primary {
         let ready = self.count_with_data(replicas, &ready.collect());
         let is_forced = |node: &NodeName| {
             let mut switchovers = self.roles.switchovers.iter();
-            switchovers.any(|(slot, moving)| slot.service == *role && moving.to == *node && moving.is_forced)
+            switchovers.any(|(slot, moving)| {
+                slot.service == *role && moving.to == *node && moving.cause == SwitchoverCause::Force
+            })
         };
         // A replica that was promoted last has all data by itself.
         let has_enough = ready >= rules.min_ready as usize || !self.former_holders(replicas).is_empty();
         // An instance from before the service had a role may accept writes, and has no score.
         let mut live = self.units_in(replicas, &[UnitState::Starting, UnitState::Ready, UnitState::Stopping]);
         let outdated = live.find(|(unit, node)| unit.version != 0 && self.replica(replicas, node).is_none());
-        let best = self.retained_node(role).cloned().or_else(|| self.awaited_node(role, replicas));
+        let best = self.awaited_node(role, replicas).or_else(|| self.retained_node(role).cloned());
+        let unreached = self.unreached_node(role);
         let mut all = BTreeMap::new();
         let is_staying = |(unit, node): &(&UnitReport, &NodeName)| {
             active.contains(*node) && !self.roles.ending.contains(&(unit.slot.clone(), (*node).clone()))
@@ -195,6 +201,9 @@ impl Primary {
                 None => Eligibility::Barred(Obstacle::NoScore),
                 Some(score @ ..0) => Eligibility::Barred(Obstacle::NegativeScore(score)),
                 _ if let Some(best) = best.clone().filter(|best| best != node && !is_forced(node)) => {
+                    Eligibility::Barred(Obstacle::Lag(best))
+                }
+                own if let Some(best) = unreached.clone().filter(|best| own < score(best) && !is_forced(node)) => {
                     Eligibility::Barred(Obstacle::Lag(best))
                 }
                 Some(score) if has_enough || is_forced(node) => Eligibility::Score(score),

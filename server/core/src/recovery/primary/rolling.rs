@@ -39,6 +39,8 @@ impl Rollouts {
         match service.is_exclusive() {
             true => {
                 self.queued.range((slot.clone(), NodeName::lowest())..).next().is_some_and(|(other, _)| other == slot)
+                // A node runs one replica at a time.
+                || service.role().is_some() && of_service(&self.queued, &service.name).any(|(_, at)| at == node)
             }
             false => self.queued.contains(&(slot.clone(), node.clone())),
         }
@@ -147,7 +149,8 @@ impl Primary {
     /// Returns the number of the current change, if it has failed and no instance is healthy with it.
     fn failed_change(&self, service: &Service, units: &[(&UnitReport, &NodeName)]) -> Option<u64> {
         let change = service.version + self.generations.get(&service.name).copied().unwrap_or_default();
-        let (mut has_failed, mut works) = (false, false);
+        // The members repeat what they are told. A failure that was forgotten meanwhile would go back and forth.
+        let (mut has_failed, mut works) = (self.rollouts.failures.get(&service.name) == Some(&change), false);
         for (unit, _) in units {
             has_failed |= unit.safety.failed_change == change || self.is_current(unit) && self.has_failed(unit);
             works |= self.is_current(unit) && unit.state == UnitState::Ready && !unit.safety.is_recent;

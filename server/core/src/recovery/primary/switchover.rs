@@ -38,13 +38,28 @@ pub struct SwitchoverPlan {
     pub warnings: Vec<String>,
 }
 
+/// The cause of a switchover, which decides what its target may lack.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) enum SwitchoverCause {
+    /// A follower cannot run on the node. The target must have the highest score, even that of a resource agent.
+    Follower,
+    /// An operator asks for it.
+    Request,
+    /// An operator accepts the loss of writes.
+    Force,
+}
+
+impl SwitchoverCause {
+    const fn of(request: &Switchover) -> Self {
+        if request.is_forced { Self::Force } else { Self::Request }
+    }
+}
+
 /// A switchover that is under way.
 #[derive(Clone, Hash, Debug)]
 pub(super) struct RunningSwitchover {
     pub(super) to: NodeName,
-    pub(super) is_forced: bool,
-    /// Whether no operator has chosen the target, so that it must have the highest score.
-    pub(super) is_automatic: bool,
+    pub(super) cause: SwitchoverCause,
     /// Whether the target has begun its promotion, or has failed to catch up.
     pub(super) is_tried: bool,
 }
@@ -54,17 +69,17 @@ impl Primary {
     pub fn switch_over(&mut self, now: Instant, request: &Switchover) -> Result<Outbox, DirectiveError> {
         let SwitchoverPlan { slot, from, to, .. } = self.plan_switchover(request)?;
         if from.as_ref() != Some(&to) {
-            self.begin_switchover(slot, to, request.is_forced);
+            self.begin_switchover(slot, to, SwitchoverCause::of(request));
         }
         Ok(self.reconcile(now))
     }
 
-    fn begin_switchover(&mut self, slot: Slot, to: NodeName, is_forced: bool) {
+    fn begin_switchover(&mut self, slot: Slot, to: NodeName, cause: SwitchoverCause) {
         if self.unit(&slot, &to).is_some_and(|unit| unit.state == UnitState::Failed) {
             self.restarts.insert((slot.clone(), to.clone()));
         }
         self.roles.failed_handovers.remove(&slot.service);
-        self.roles.switchovers.insert(slot, RunningSwitchover { to, is_forced, is_automatic: false, is_tried: false });
+        self.roles.switchovers.insert(slot, RunningSwitchover { to, cause, is_tried: false });
     }
 
     /// Ends the switchovers that have had their attempt, or whose target cannot be promoted any more.
@@ -121,7 +136,7 @@ impl Primary {
         let targets = request.to.clone().map_or_else(|| self.best_targets(&role, replicas, rules), |to| [to].into());
         let mut first_error = None;
         for to in targets {
-            match self.forecast_switchover(&slot, &to, request.is_forced) {
+            match self.forecast_switchover(&slot, &to, SwitchoverCause::of(request)) {
                 Ok(changes) => {
                     let warnings = self.switchover_warnings(replicas, rules, &to, request.is_forced, &changes);
                     return Ok(SwitchoverPlan { slot, from, to, changes, warnings });
@@ -142,9 +157,14 @@ impl Primary {
         nodes
     }
 
-    fn forecast_switchover(&self, slot: &Slot, to: &NodeName, is_forced: bool) -> Result<Vec<PlannedChange>, String> {
+    fn forecast_switchover(
+        &self,
+        slot: &Slot,
+        to: &NodeName,
+        cause: SwitchoverCause,
+    ) -> Result<Vec<PlannedChange>, String> {
         let mut simulated = self.clone();
-        simulated.begin_switchover(slot.clone(), to.clone(), is_forced);
+        simulated.begin_switchover(slot.clone(), to.clone(), cause);
         simulated.update_placement();
         if simulated.placement.units.contains(&(slot.clone(), to.clone())) {
             let mut changes = placement_diff(&self.placement, &simulated.placement, &self.catalog);
@@ -225,13 +245,12 @@ impl Primary {
         });
         if let Some((slot, to)) = found {
             self.roles.pauses.insert(slot.clone(), now + FOLLOWER_PAUSE);
-            self.begin_switchover(slot.clone(), to, false);
-            self.roles.switchovers.entry(slot).and_modify(|moving| moving.is_automatic = true);
+            self.begin_switchover(slot, to, SwitchoverCause::Follower);
             self.roles.check_at(now);
         }
     }
 }
 
 fn refusal(reason: impl Into<String>) -> DirectiveError {
-    DirectiveError::NoSwitchover(reason.into())
+    DirectiveError::RoleObstacle(reason.into())
 }

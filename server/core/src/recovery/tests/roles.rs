@@ -1,5 +1,7 @@
 //! Tests that planned changes of a service with a promoted role lose no data.
 
+mod sequences;
+
 use super::*;
 use crate::{
     database::attributes::{Attribute, AttributeKey},
@@ -21,12 +23,16 @@ fn database(instances: u32) -> Service {
     database
 }
 
+fn address() -> Service {
+    let mut vip = Service { requires: vec![name("db").role()], ..service("vip", &[]) };
+    vip.placement.with = Some(name("db").role());
+    vip
+}
+
 impl Cluster {
     /// Returns a cluster in which n1 is promoted, runs `vip`, and is ahead of the others.
     fn with_role() -> Self {
-        let mut vip = Service { requires: vec![name("db").role()], ..service("vip", &[]) };
-        vip.placement.with = Some(name("db").role());
-        let mut cluster = Self::new(&NODES, vec![database(3), vip]);
+        let mut cluster = Self::new(&NODES, vec![database(3), address()]);
         cluster.run_with_scores([9, 5, 5], 5);
         assert_eq!(cluster.host("vip").as_deref(), Some("n1"));
         cluster.take_log();
@@ -62,12 +68,22 @@ impl Cluster {
                     self.report_fact(&unit.0, &unit.1, ProcessEventKind::Notified);
                 }
             }
-            if let Some(ChangeKind::Attribute { key, attribute }) = self.nodes[&self.primary()].next_record() {
-                Arc::make_mut(&mut self.catalog).attributes.set(key, attribute);
-                self.edit(vec![]);
-            }
+            self.write_record();
             self.advance(100);
         }
+    }
+
+    /// Applies the next record that the primary wants.
+    fn write_record(&mut self) {
+        let Some(record) = self.nodes[&self.primary()].next_record() else { return };
+        let catalog = Arc::make_mut(&mut self.catalog);
+        match record {
+            ChangeKind::Attribute { key, attribute } => catalog.attributes.set(key, attribute),
+            ChangeKind::Unsupervised { unit, unsupervised: true, .. } => catalog.unsupervised.insert(unit),
+            ChangeKind::Unsupervised { unit, .. } => catalog.unsupervised.remove(&unit),
+            other => panic!("{other:?}"),
+        };
+        self.edit(vec![]);
     }
 
     /// Returns the nodes of the promotions since the last call.
@@ -186,7 +202,7 @@ fn p1_switchover_is_refused_while_a_replica_fails_to_stop() {
     cluster.run_with_scores([9, 9, 9], 60);
     let request = Switchover { service: name("db"), from: None, to: Some(node("n2")), is_forced: false };
     let error = cluster.direct(Directive::SwitchOver(request)).unwrap_err();
-    assert!(matches!(error, DirectiveError::NoSwitchover(text) if text.contains("n3 fails to stop")));
+    assert!(matches!(error, DirectiveError::RoleObstacle(text) if text.contains("n3 fails to stop")));
 }
 
 #[test]
@@ -258,7 +274,7 @@ fn p4_best_replica_restarts_while_its_drain_waits() {
         assert_eq!(cluster.take_promotions(), ["n1"]);
         cluster.run_with_scores([9, 5, 9], 10);
         assert_eq!((cluster.take_promotions(), cluster.replica_on("n1")), (vec!["n3".into()], None));
-        assert_eq!(cluster.catalog.attributes.value(&AttributeKey::handover(&name("db"))), None);
+        assert_eq!(cluster.catalog.attributes.value(&AttributeKey::handover(&name("db"))), Some("n3"));
     }
 }
 
@@ -510,4 +526,20 @@ fn p4_move_outlasts_a_power_failure_before_its_replica_is_ready() {
     cluster.kill_node("n1");
     power_failure(&mut cluster);
     assert_eq!(["n3", "n4"].map(|host| cluster.replica_on(host).is_some()), [false, true]);
+}
+
+#[test]
+fn u9_role_returns_if_no_other_replica_can_be_promoted() {
+    let mut cluster = Cluster::with_role();
+    cluster.fails.extend(["n2", "n3"].map(|host| (node(host), "db:promoted".into())));
+    drain(&mut cluster);
+    cluster.run_with_scores([9, 9, 9], 30);
+    let log = cluster.take_log();
+    cluster.fails.clear();
+    cluster.run_with_scores([9, 9, 9], 30);
+    assert_eq!((cluster.host("vip").as_deref(), cluster.take_log()), (Some("n1"), vec![]), "{log:?}");
+    let request = Switchover { service: name("db"), from: None, to: Some(node("n2")), is_forced: false };
+    cluster.direct(Directive::SwitchOver(request)).unwrap();
+    cluster.run_with_scores([9, 9, 9], 5);
+    assert_eq!((cluster.take_promotions(), cluster.replica_on("n1")), (vec!["n2".into()], None));
 }

@@ -157,6 +157,14 @@ impl World {
         (0..self.hosts.len()).filter(is_ready).collect()
     }
 
+    /// Returns whether a replica runs with an earlier definition.
+    #[must_use]
+    pub fn has_outdated_replica(&self) -> bool {
+        let catalog = self.catalog().unwrap_or_default();
+        let mut running = (0..self.hosts.len()).filter_map(|host| Some(&self.replica_process(host)?.service));
+        running.any(|own| catalog.services.get(&own.name).is_some_and(|new| new.version != own.version))
+    }
+
     /// Changes the role of a replica without any order, as an administrator of the database can.
     pub fn flip_role(&mut self, host: usize) {
         if self.replica_hosts().contains(&host) && self.role_process(host).is_none_or(|role| role.ready) {

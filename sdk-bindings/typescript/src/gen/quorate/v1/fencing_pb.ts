@@ -796,7 +796,7 @@ export const FencingService: GenService<{
    * status of its nodes, and a retry is safe. With it, a retry may switch the node off twice.
    *
    * Errors: BAD_REQUEST, NODE_NOT_FOUND, CLUSTER_STATE (no fence agent, maintenance, another test, an absent node, a
-   * transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
+   * promoted node, a transition, or quorum would end), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
    *
    * @generated from rpc quorate.v1.FencingService.TestFencing
    */
