@@ -1,5 +1,6 @@
-//! Random sequences of operators' changes, under writes and beside replicas that lag or fail. The replica with the last
-//! write fails only together with all others, so no promotion may lose a write (P4). A failed sequence is printed without its needless steps.
+//! Random sequences of operators' changes, under writes and beside replicas that lag or fail. No promotion may lose a
+//! confirmed write (P4). With asynchronous replication, the replica with the last write fails only together with all
+//! others. A failed sequence is printed without its needless steps.
 
 use alloc::format;
 
@@ -12,6 +13,8 @@ const SCORE_TICKS: usize = 20;
 /// A change. Most take the index of a host, and undo themselves when repeated.
 #[derive(Clone, Copy, Debug)]
 enum Step {
+    /// From now on a write needs two replicas, and any replica may fail.
+    Synchronize,
     Wait(usize),
     Lag(usize),
     SlowStart(usize),
@@ -45,6 +48,8 @@ fn draw(seed: u32) -> Vec<Step> {
     };
     let mut steps = vec![Step::Lag(3), Step::Lag(2), Step::Lag(1)];
     steps.truncate(below(8));
+    let is_synchronous = seed % 2 == 1;
+    steps.extend(is_synchronous.then_some(Step::Synchronize));
     for _ in 0..8 {
         let host = below(6) % 5 % 4;
         let all = [
@@ -74,6 +79,12 @@ fn draw(seed: u32) -> Vec<Step> {
             Step::Everywhere,
         ];
         steps.extend([Step::Wait([0, 1, 5, 30, 80, 200][below(6)]), all[below(all.len())]]);
+        if is_synchronous && below(2) == 0 {
+            steps.extend([
+                Step::Wait([0, 5, 80][below(3)]),
+                [Step::Power, Step::Power, Step::Crash][below(3)](below(4)),
+            ]);
+        }
     }
     steps
 }
@@ -83,6 +94,8 @@ struct Run {
     cluster: Cluster,
     database: Service,
     positions: [i64; 4],
+    /// With synchronous replication: the last position that a second replica has.
+    confirmed: Option<i64>,
     is_lagging: [bool; 4],
     /// The host that was promoted last.
     source: usize,
@@ -102,6 +115,7 @@ impl Run {
             cluster,
             database,
             positions: [9, 9, 9, 0],
+            confirmed: None,
             is_lagging: [false; 4],
             source: 0,
             ticks: 0,
@@ -113,12 +127,20 @@ impl Run {
         self.cluster.replica_on(HOSTS[host]).filter(|slot| self.cluster.running[&(node(HOSTS[host]), slot.clone())].1)
     }
 
+    fn may_fail(&self, host: usize) -> bool {
+        (self.confirmed.is_some() || host != self.source) && self.cluster.up.iter().any(|up| up.as_str() != HOSTS[host])
+    }
+
     fn check_promotions(&mut self) -> Result<(), String> {
         for line in self.cluster.take_log() {
             self.history.push(format!("{} {line}", self.ticks));
             if let Some(host) = HOSTS.iter().position(|host| line.strip_suffix(": start db:promoted") == Some(host)) {
-                if self.positions[host] < self.positions[self.source] {
+                if self.positions[host] < self.confirmed.unwrap_or(self.positions[self.source]) {
                     return Err(format!("writes are lost: {:?}", self.positions));
+                }
+                if self.confirmed.is_some() {
+                    // A new timeline ranks above all earlier ones.
+                    self.positions[host] = self.positions.iter().max().unwrap() + 1000;
                 }
                 self.source = host;
             }
@@ -128,12 +150,16 @@ impl Run {
 
     fn tick(&mut self) -> Result<(), String> {
         self.ticks += 1;
+        let is_writing = self.cluster.running.keys().any(|(_, slot)| slot.service.is_role());
         for host in 0..HOSTS.len() {
             if !self.is_lagging[host] && self.ready_replica(host).and(self.ready_replica(self.source)).is_some() {
                 self.positions[host] = self.positions[self.source];
+                if let Some(confirmed) = self.confirmed.as_mut().filter(|_| is_writing && host != self.source) {
+                    *confirmed = self.positions[host];
+                }
             }
         }
-        self.positions[self.source] += i64::from(self.cluster.running.keys().any(|(_, slot)| slot.service.is_role()));
+        self.positions[self.source] += i64::from(is_writing);
         let notified = core::mem::take(&mut self.cluster.notifications);
         for (host, at) in HOSTS.map(node).into_iter().enumerate() {
             let is_notified = notified.iter().any(|(other, _)| *other == at);
@@ -164,6 +190,14 @@ impl Run {
         };
         let stop = |text| Edit::SetIntent(name(text), catalog.is_wanted(&name(text)).then_some(Intent::Stopped));
         Some(match step {
+            // These counts need another `min_ready`.
+            Step::Scale(1 | 4..) | Step::Everywhere if self.confirmed.is_some() => return None,
+            Step::Synchronize => {
+                let Promotion::Replicas(role) = &mut self.database.promotion else { return None };
+                Arc::make_mut(role).promotion = Promotion::Role(RoleRules { min_ready: 2, has_score_command: true });
+                self.confirmed = Some(0);
+                Edit::UpdateInPlace(self.database.clone().into())
+            }
             Step::Drain(host) => {
                 Edit::Drain(node(HOSTS[host]), (!catalog.drained.contains_key(&node(HOSTS[host]))).then(String::new))
             }
@@ -215,10 +249,10 @@ impl Run {
             Step::Wait(ticks) => (0..ticks).try_for_each(|_| self.tick())?,
             Step::Lag(host) => self.is_lagging[host] ^= true,
             Step::SlowStart(host) => drop(self.cluster.hangs.insert((node(HOSTS[host]), "db".into()))),
-            Step::Crash(host) if let Some(slot) = self.ready_replica(host).filter(|_| host != self.source) => {
+            Step::Crash(host) if let Some(slot) = self.ready_replica(host).filter(|_| self.may_fail(host)) => {
                 self.cluster.end_process(&node(HOSTS[host]), &slot, "killed");
             }
-            Step::Power(host) if host != self.source => {
+            Step::Power(host) if self.may_fail(host) => {
                 if self.cluster.up.insert(node(HOSTS[host])) {
                     self.cluster.nodes.insert(node(HOSTS[host]), new_recovery(&node(HOSTS[host])));
                 } else {
@@ -237,7 +271,7 @@ impl Run {
         self.check_promotions()
     }
 
-    /// Undoes all changes, first beside the lagging replicas. Expects a primary in the end.
+    /// Undoes all changes, first beside the lagging replicas. Expects a primary in the end, and a failover.
     fn finish(&mut self) -> Result<(), String> {
         self.play(Step::Wait(150))?;
         let starts = ["db", "disk"].map(|text| Edit::SetIntent(name(text), None));
@@ -253,13 +287,23 @@ impl Run {
         }
         (self.is_lagging, self.database.placement.only_preferred) = ([false; 4], false);
         self.play(Step::Scale(3))?;
+        self.await_address()?;
+        if self.confirmed.is_some() {
+            self.play(Step::Wait(300))?;
+            self.play(Step::Power(self.source))?;
+            self.await_address().map_err(|error| format!("after a failover {error}"))?;
+        }
+        Ok(())
+    }
+
+    fn await_address(&mut self) -> Result<(), String> {
         for _ in 0..10 {
             self.play(Step::Wait(100))?;
             if self.cluster.host("vip").is_some() {
                 return Ok(());
             }
         }
-        Err("no address runs in the end".into())
+        Err("no address runs".into())
     }
 }
 
