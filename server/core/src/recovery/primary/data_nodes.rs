@@ -146,12 +146,21 @@ impl Primary {
 
     /// Keeps the replicas on those nodes, and the services that each of them is placed `with`.
     pub(super) fn add_data_facts(&self, facts: &mut PlacementFacts) {
-        for (service, _) in self.services_with_data() {
+        for (service, count) in self.services_with_data() {
             let group = self.catalog.group_chain(service).filter(|of| of.placement.count == service.placement.count);
             let (mut recorded, has_holder) =
                 (self.recorded_nodes(&service.name), self.ready_node(&service.name.role()).is_some());
-            recorded.retain(|node, id| (id != REPLACED || has_holder) && self.is_selected(service, node));
+            let replaced =
+                BTreeSet::from_iter(recorded.iter().filter(|(_, id)| *id == REPLACED).map(|(node, _)| node.clone()));
+            recorded.retain(|node, _| (has_holder || !replaced.contains(node)) && self.is_selected(service, node));
+            // Without a primary, a replica elsewhere cannot catch up. It must not take the place of one with the data.
+            let is_usable =
+                |node: &&NodeName| self.members.contains_key(*node) && !self.catalog.drained.contains_key(*node);
+            let is_complete = !has_holder && recorded.keys().filter(is_usable).count() >= count;
             for member in group {
+                if is_complete {
+                    facts.running.retain(|(slot, node)| slot.service != member.name || !replaced.contains(node));
+                }
                 facts.data_nodes.entry(member.name.clone()).or_default().extend(recorded.keys().cloned());
             }
         }

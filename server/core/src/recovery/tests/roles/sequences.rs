@@ -346,6 +346,8 @@ fn p4_known_sequences_lose_no_write() {
         vec![Wait(30), Redefine, Scale(1)],
         vec![Wait(15), MaintainAll, Drain(0)],
         vec![MaintainAll, Scale(2)],
+        vec![Lag(2), Synchronize, Wait(200), Power(1), Power(0)],
+        vec![Lag(3), Lag(1), Synchronize, Move(1, 3), Wait(200), Crash(0), Wait(5), Power(2), Exclude(0)],
         vec![MaintainAll, Scale(2), Restart, RestartInstance(0), Drain(1)],
         vec![Lag(2), Wait(80), Exclude(0), Drain(1)],
         vec![Lag(2), Wait(1), Scale(1), MaintainAll],
