@@ -2591,6 +2591,12 @@ pub struct ReplicaReport {
     /// Last election after which its promotion began.
     #[prost(uint64, tag = "9")]
     pub used_election: u64,
+    /// True if another instance was promoted during its run.
+    #[prost(bool, tag = "10")]
+    pub has_seen_holder: bool,
+    /// For a promoted instance: the nodes that were active before the command for `score` began.
+    #[prost(string, repeated, tag = "11")]
+    pub score_peers: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 impl ::prost::Name for ReplicaReport {
     const NAME: &'static str = "ReplicaReport";

@@ -14,7 +14,7 @@
 use alloc::{format, string::String, sync::Arc, vec::Vec};
 
 use crate::{
-    types::{Duration, Instant, Slot, Token, service::Service},
+    types::{Duration, Instant, NodeName, Slot, Token, service::Service},
     wire::{Guard, ReplicaReport, UnitReport, UnitSafety, UnitState},
 };
 
@@ -94,6 +94,8 @@ pub struct Unit {
     pub dependents: Vec<Slot>,
     /// For a service with a promoted role: the state of this run as a replica.
     pub replica: ReplicaReport,
+    /// The `score_peers` of the replica's next score.
+    pub next_score_peers: Vec<NodeName>,
 }
 
 /// The order for an instance.
@@ -148,6 +150,7 @@ impl Unit {
             is_adoption: false,
             dependents: Vec::new(),
             replica: ReplicaReport::default(),
+            next_score_peers: Vec::new(),
             service,
             generation,
             level,

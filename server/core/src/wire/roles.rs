@@ -14,6 +14,11 @@ pub struct ReplicaReport {
     pub follows: Option<BTreeSet<NodeName>>,
     /// Whether it was the last to be promoted, so that no replica has more data.
     pub was_promoted: bool,
+    /// Whether another replica had the role during its run. That tells a failover from a start of all replicas.
+    pub has_seen_holder: bool,
+    /// For a promoted replica: the nodes that were active before its last score was taken. That score covers all
+    /// writes that other nodes have confirmed.
+    pub score_peers: BTreeSet<NodeName>,
     /// Whether its node holds the name of the role, and waits only for an election.
     pub is_candidate: bool,
     /// Whether it is handling a notification.

@@ -150,7 +150,8 @@ impl<'a> RecoveryGoal<'a> {
             && matches!(instance.state(), InstanceState::Claiming | InstanceState::Starting | InstanceState::Backoff)
             && instance.tries > 0
             && self.ready_before.is_some_and(|services| services.contains(&instance.service));
-        let is_target = |(service, _, node)| instance.service == service && instance.node_name == node;
+        // The replica may be a later member of the group that moves.
+        let is_target = |(_, index, node): (_, Option<u32>, _)| index.is_some() && instance.node_name == node;
         restarts
             || self.target.is_some_and(is_target) && instance.reason.starts_with("catches up")
             || self.must_end(instance) && !has_failed(instance)

@@ -75,7 +75,12 @@ impl Member {
         let ProcessEvent { slot, run, kind } = event;
         let Some(unit) = self.units.get_mut(slot).filter(|unit| unit.run == *run) else { return };
         match *kind {
-            ProcessEventKind::Score(score) => unit.replica.score = score,
+            ProcessEventKind::Score(score) => {
+                let orders = self.orders.roles.get(&slot.service).filter(|_| unit.replica.was_promoted);
+                unit.replica.score = score;
+                unit.replica.score_peers = unit.next_score_peers.drain(..).collect();
+                unit.next_score_peers.extend(orders.into_iter().flat_map(|orders| &orders.active).cloned());
+            }
             ProcessEventKind::Notified => unit.replica.is_notifying = false,
             ProcessEventKind::WrongRole(role) if unit.is_up() && !unit.keep_sent => {
                 // Somebody else has changed the role, so another replica may have more data.
@@ -152,6 +157,13 @@ impl Member {
         let is_replaced = !orders.promoted.contains(&self.safety.identity.name)
             && !unit.replica.unannounced(&orders.promoted).is_empty();
         unit.replica.was_promoted = is_promoted || unit.replica.was_promoted && !is_replaced;
+        unit.replica.has_seen_holder |= orders.promoted.iter().any(|node| *node != self.safety.identity.name);
+        // In maintenance a replica also outlasts a stop of all others.
+        unit.replica.has_seen_holder &= !unit.keep_sent;
+        if !unit.next_score_peers.iter().eq(&orders.active) {
+            unit.next_score_peers.clear();
+            unit.replica.score_peers.clear();
+        }
         // A program may have followed a node that is demoted now, so it is told of those that remain.
         if is_program(&unit.service) {
             unit.replica

@@ -210,6 +210,10 @@ impl Placer<'_> {
             && nodes.len() + others.count() >= count as usize
             && !self.is_running_on(&service.name, host)
             && slots.iter().all(|slot| self.facts.moves.get(slot) != Some(&host.name))
+            && !self.facts.moves.iter().any(|(slot, to)| {
+                *to == host.name
+                    && self.catalog.group_chain(service).skip(1).any(|earlier| earlier.name == slot.service)
+            })
     }
 
     /// Returns whether a service runs beside an earlier member of its group that maintenance keeps on the node (U9).

@@ -52,11 +52,13 @@ impl Primary {
             if !is_promoted && !service.dependencies().all(|dependency| settled.contains(dependency)) {
                 continue;
             }
+            let failed_holder = service.role().and_then(|_| self.failed_holder(&service.name));
             let is_settled = |(slot, node): &(Slot, NodeName)| {
                 let is_exempt =
                     |unit: &UnitReport| unit.late || unit.in_maintenance || is_unmanaged(&self.catalog, unit, node);
                 self.is_finished(slot, node)
                     || self.unit(slot, node).is_some_and(is_exempt)
+                    || failed_holder.as_ref() == Some(node)
                     || self.rollouts.delays(service, slot, node)
                     || self.lacks_requirement(&service.requires, node, &settled)
                     || self.lacks_storage(service, node, &Units::new())

@@ -26,6 +26,10 @@ const CATCHING_UP: &str = "catching-up";
 /// Stands for the id of a node whose replica has moved away. It may return if its start on the new node fails.
 const REPLACED: &str = "replaced";
 
+fn is_id(text: &str) -> bool {
+    text != CATCHING_UP && text != REPLACED
+}
+
 impl Primary {
     /// Returns the services whose replicas stay with their data, each with its number of instances.
     fn services_with_data(&self) -> impl Iterator<Item = (&Service, usize)> {
@@ -55,11 +59,18 @@ impl Primary {
         self.members.keys().filter(is_new).collect()
     }
 
-    /// Returns how many of these replicas count for `min_ready`. If no recorded node is missing, no other has more data.
+    /// Returns how many of these replicas count for `min_ready`. All do if they include the last holder or all recorded
+    /// nodes, since no other has more data then.
     pub(super) fn count_with_data(&self, service: &ServiceName, ready: &BTreeSet<&NodeName>) -> usize {
         match self.services_with_data().find(|(other, _)| other.name == *service) {
             Some((_, count)) if self.recorded_nodes(service).keys().any(|node| !ready.contains(node)) => {
-                ready.difference(&self.replacements(service, count)).count()
+                let with_data = ready - &self.replacements(service, count);
+                if self.recorded_holder(&service.role()).is_some_and(|holder| with_data.contains(&holder)) {
+                    return ready.len();
+                }
+                // After a reduction of the instances, `min_ready` does not cover the nodes that have yet to leave the record.
+                let recorded = self.recorded_nodes(service).into_values().filter(|id| is_id(id)).count();
+                with_data.len().saturating_sub(recorded.saturating_sub(count)).max(with_data.len().min(1))
             }
             _ => ready.len(),
         }
@@ -75,7 +86,12 @@ impl Primary {
     fn has_caught_up(&self, service: &Service, node: &NodeName) -> bool {
         let Some((replicas, rules)) = service.role().and_then(|role| role.as_role()) else { return false };
         let score = |node: &NodeName| self.score(replicas, rules, node);
-        let holder = self.promoted_nodes(&replicas.role()).iter().filter_map(score).min();
+        // An older score may lack writes that a replica confirmed before it left.
+        let is_recent = |holder: &&NodeName| {
+            !rules.has_score_command
+                || self.replica(replicas, holder).is_some_and(|state| state.score_peers == self.active_nodes(replicas))
+        };
+        let holder = self.promoted_nodes(&replicas.role()).iter().filter(is_recent).filter_map(score).min();
         holder.is_some_and(|target| score(node) >= Some(if rules.has_score_command { target } else { 0 }))
     }
 
@@ -86,6 +102,7 @@ impl Primary {
 
     /// Returns the next change of the attributes. A node is added when its replica is ready, a replacement without its id
     /// until it has caught up. A node without a replica is removed when all replicas are ready, and one is promoted.
+    /// If no other node replaces it, all must have caught up.
     pub(super) fn data_record_change(&self) -> Option<ChangeKind> {
         self.services_with_data().find_map(|(service @ Service { name, .. }, count)| {
             let (known, replacements) = (self.recorded_nodes(name), self.replacements(name, count));
@@ -97,10 +114,12 @@ impl Primary {
             let ready: BTreeMap<_, _> = ready.map(|(_, node)| (node.clone(), id(node))).collect();
             let mut nodes = known.clone();
             if ready.len() == count && ready.keys().any(|node| self.has_caught_up(service, node)) {
-                nodes.retain(|node, _| self.replica(name, node).is_some());
+                let lags = ready.keys().any(|node| !self.has_caught_up(service, node));
+                nodes.retain(|node, id| self.replica(name, node).is_some() || lags && is_id(id));
             }
             self.note_starting_replacements(name, count, &mut nodes);
-            nodes.extend(ready);
+            let has_holder = self.ready_node(&name.role()).is_some();
+            nodes.extend(ready.into_iter().filter(|(_, id)| has_holder || id != CATCHING_UP));
             (nodes != known).then(|| {
                 let value = Vec::from_iter(nodes.iter().map(|(node, id)| format!("{node}={id}"))).join(" ");
                 let attribute = Some(Attribute { value, machine: 0 });
@@ -126,18 +145,27 @@ impl Primary {
         }
     }
 
-    /// Returns the reason why a replica must not move to a node.
+    /// Returns the reason why a replica, or its group, must not move to a node.
     pub(in crate::recovery) fn replica_move_obstacle(&self, slot: &Slot, to: &NodeName) -> Option<String> {
-        let (_, count) = self.services_with_data().find(|(service, _)| service.name == slot.service)?;
+        let moves_along =
+            |(service, _): &(&Service, usize)| self.catalog.is_same_or_later_member(&service.name, &slot.service);
+        let (Service { name, .. }, count) = self.services_with_data().find(moves_along)?;
         let unplaced = self.placement.unplaced.range(Slot::all_of(&slot.service)).next().map(|(other, _)| other);
         match unplaced.filter(|_| !self.placement.unplaced.contains_key(slot)) {
             _ if self.is_live_on(slot, to) => None,
-            _ if self.replica(&slot.service, to).is_some() => Some(format!(
-                "{to} has another instance; `quorate service switchover {} --to {to}` moves the role",
-                slot.service
-            )),
+            _ if self.replica(name, to).is_some() => {
+                Some(format!("{to} has another instance; `quorate service switchover {name} --to {to}` moves the role"))
+            }
+            _ if self.ready_node(name).is_some()
+                && self.ready_node(&name.role()).is_none()
+                && self.replacements(name, count).contains(to) =>
+            {
+                Some(format!(
+                    "{to} could not catch up, since no instance is promoted; see `quorate service why {name}`"
+                ))
+            }
             Some(other) => Some(format!("{other:?} runs nowhere, and would take its place: move that one first")),
-            None if count == 1 && self.ready_node(&slot.service.role()).is_some() => {
+            None if count == 1 && self.ready_node(&name.role()).is_some() => {
                 Some("no other instance has its data; add one first".into())
             }
             None => None,
@@ -150,16 +178,14 @@ impl Primary {
             let group = self.catalog.group_chain(service).filter(|of| of.placement.count == service.placement.count);
             let (mut recorded, has_holder) =
                 (self.recorded_nodes(&service.name), self.ready_node(&service.name.role()).is_some());
-            let replaced =
-                BTreeSet::from_iter(recorded.iter().filter(|(_, id)| *id == REPLACED).map(|(node, _)| node.clone()));
-            recorded.retain(|node, _| (has_holder || !replaced.contains(node)) && self.is_selected(service, node));
+            recorded.retain(|node, id| (id != REPLACED || has_holder) && self.is_selected(service, node));
             // Without a primary, a replica elsewhere cannot catch up. It must not take the place of one with the data.
             let is_usable =
                 |node: &&NodeName| self.members.contains_key(*node) && !self.catalog.drained.contains_key(*node);
             let is_complete = !has_holder && recorded.keys().filter(is_usable).count() >= count;
             for member in group {
                 if is_complete {
-                    facts.running.retain(|(slot, node)| slot.service != member.name || !replaced.contains(node));
+                    facts.running.retain(|(slot, node)| slot.service != member.name || recorded.contains_key(node));
                 }
                 facts.data_nodes.entry(member.name.clone()).or_default().extend(recorded.keys().cloned());
             }

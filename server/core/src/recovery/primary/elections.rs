@@ -89,8 +89,10 @@ impl Primary {
                 && !election.active.contains(node)
                 && of_service(&self.placement.units, replicas).any(|(_, at)| at == node)
         };
+        let last_holder = self.roles.last_holders.get(&election.slot.service).cloned();
+        let unknown_holder = || Some((self.failed_holder(replicas)?, i64::MAX));
         let has_better = others.any(|node| self.last_score(replicas, rules, node) > own)
-            || self.roles.last_holders.get(&election.slot.service).is_some_and(may_return);
+            || last_holder.or_else(unknown_holder).as_ref().is_some_and(may_return);
         match self.roles.switchovers.get(&election.slot).map(|moving| moving.cause) {
             Some(SwitchoverCause::Force) => false,
             Some(SwitchoverCause::Follower) => has_better,

@@ -64,48 +64,75 @@ impl HandoverRecord {
 }
 
 impl Primary {
+    /// Returns the record that follows from the reports.
     fn current_handover(&self, role: &ServiceName) -> Option<HandoverRecord> {
         let (replicas, _) = self.single_role_with_score(role)?;
-        let active = self.active_nodes(replicas);
-        let switchover = self.roles.switchovers.range(Slot::all_of(role)).next().map(|(_, moving)| moving.cause);
-        let due = self.units_in(replicas, &[UnitState::Ready]).find(|(unit, node)| {
+        if self.roles.switchovers.range(Slot::all_of(role)).any(|(_, moving)| moving.cause == SwitchoverCause::Force) {
+            return None;
+        }
+        let (known, due) = (self.known_handover(role), self.due_holders(role, replicas));
+        let plan =
+            |node: &NodeName| HandoverRecord { node: node.clone(), kind: self.planned_kind(role, replicas, node) };
+        if let Some(holder) = self.ready_node(role) {
+            // A crash, a shutdown or a departure keeps the kind of a change that waits.
+            let is_ending = !self.active_nodes(replicas).contains(holder) || self.must_evacuate(&self.members[holder]);
+            return match known {
+                _ if due.contains(&holder) => Some(plan(holder)),
+                Some(record) if is_ending && record.node == *holder => Some(record),
+                _ => Some(HandoverRecord { node: holder.clone(), kind: HandoverKind::Unplanned }),
+            };
+        }
+        // A promotion that a change interrupts may have accepted writes already.
+        let mut starting = self.units_in(role, &[UnitState::Starting]).map(|(_, node)| node);
+        let interrupted = starting.find(|node| {
+            of_service(&self.placement.units, role).all(|(_, at)| at != *node)
+                || of_service(&self.roles.ending, replicas).any(|(_, at)| at == *node)
+        });
+        let is_recorded = |node: &&NodeName| known.as_ref().is_none_or(|old| old.node == **node);
+        interrupted.or_else(|| due.into_iter().find(is_recorded)).map(plan).or(known)
+    }
+
+    /// Returns the nodes whose replicas were promoted last, and are to give up the role for a change.
+    fn due_holders<'a>(&'a self, role: &ServiceName, replicas: &'a ServiceName) -> Vec<&'a NodeName> {
+        let is_moving = self.roles.switchovers.range(Slot::all_of(role)).next().is_some();
+        let due = self.units_in(replicas, &[UnitState::Ready]).filter(|(unit, node)| {
             let at = (unit.slot.clone(), (*node).clone());
             self.replica(replicas, node).is_some_and(|state| state.was_promoted)
-                && (switchover.is_some() || self.roles.ending.contains(&at) || !self.due_units(&at).is_empty())
+                && !self.must_evacuate(&self.members[*node])
+                && (is_moving || self.roles.ending.contains(&at) || !self.due_units(&at).is_empty())
         });
-        let current = due.filter(|(_, node)| !self.must_evacuate(&self.members[*node])).map(|(_, node)| {
-            let mut placed = of_service(&self.placement.units, replicas);
-            let has_successor = placed.any(|(_, other)| other != node && active.contains(other));
-            let kind = match self.catalog.drained.contains_key(node) {
-                _ if has_successor || self.retained_node(role).is_some() => HandoverKind::CatchUp,
-                true => HandoverKind::Drain,
-                false => HandoverKind::Stop,
-            };
-            HandoverRecord { node: node.clone(), kind }
-        });
-        let retained =
-            || self.retained_node(role).map(|node| HandoverRecord { node: node.clone(), kind: HandoverKind::CatchUp });
-        let known = self.known_handover(role);
-        let replaces_known = |new: &HandoverRecord| {
-            known.as_ref().is_none_or(|old| old.node == new.node || !self.members.contains_key(&old.node))
-        };
-        let planned = current.or_else(|| retained().filter(replaces_known));
-        match self.ready_node(role) {
-            _ if switchover == Some(SwitchoverCause::Force) => None,
-            // A crash, a shutdown or a departure keeps the kind of a change that waits.
-            Some(holder) => planned
-                .or(known.filter(|_| !active.contains(holder) || self.must_evacuate(&self.members[holder])))
-                .filter(|record| record.node == *holder)
-                .or_else(|| Some(HandoverRecord { node: holder.clone(), kind: HandoverKind::Unplanned })),
-            None => planned.or(known),
+        due.map(|(_, node)| node).chain(self.retained_node(role)).collect()
+    }
+
+    fn planned_kind(&self, role: &ServiceName, replicas: &ServiceName, node: &NodeName) -> HandoverKind {
+        let (active, mut placed) = (self.active_nodes(replicas), of_service(&self.placement.units, replicas));
+        if placed.any(|(_, other)| other != node && active.contains(other)) || self.retained_node(role).is_some() {
+            HandoverKind::CatchUp
+        } else if self.catalog.drained.contains_key(node) {
+            HandoverKind::Drain
+        } else {
+            HandoverKind::Stop
         }
     }
 
-    /// Returns the record, unless this primary has seen its replica fail. A failover must not wait then.
+    /// Returns the recorded node, if its replica has ended without a plan while others ran on.
+    pub(super) fn failed_holder(&self, replicas: &ServiceName) -> Option<NodeName> {
+        let record = self.known_handover(&replicas.role()).filter(|record| record.kind == HandoverKind::Unplanned)?;
+        let mut ready = self.units_in(replicas, &[UnitState::Ready]).map(|(_, node)| node);
+        let has_ended = self.units_in(replicas, &[UnitState::Ready]).all(|(_, node)| *node != record.node);
+        (has_ended && ready.any(|node| self.replica(replicas, node).is_some_and(|state| state.has_seen_holder)))
+            .then_some(record.node)
+    }
+
+    /// Returns the record, unless its replica is known to have failed. A failover must not wait then.
     fn binding_record(&self, role: &ServiceName) -> Option<HandoverRecord> {
         let is_binding = |record: &HandoverRecord| {
             record.kind != HandoverKind::Unplanned
-                || !self.roles.last_holders.contains_key(role) && self.ready_node(role).is_none()
+                || !self.roles.last_holders.contains_key(role)
+                    && self.ready_node(role).is_none()
+                    && self
+                        .single_role_with_score(role)
+                        .is_some_and(|(replicas, _)| self.failed_holder(replicas).is_none())
         };
         self.known_handover(role).filter(is_binding)
     }
@@ -120,6 +147,11 @@ impl Primary {
     fn known_handover(&self, role: &ServiceName) -> Option<HandoverRecord> {
         let recorded = || HandoverRecord::parse(self.catalog.attributes.value(&AttributeKey::handover(role))?);
         self.roles.handover_records.get(role).cloned().unwrap_or_else(recorded)
+    }
+
+    /// Returns the node that was promoted last.
+    pub(super) fn recorded_holder(&self, role: &ServiceName) -> Option<NodeName> {
+        self.known_handover(role).map(|record| record.node)
     }
 
     /// Updates the records. Runs after placement.
@@ -218,13 +250,18 @@ impl Primary {
 
     /// Lets those replicas and their requirements start, and their roles too if they still have the most data.
     pub(super) fn add_suspension_facts(&self, facts: &mut PlacementFacts) {
+        // A late report must not bring a revoked start back, or orders and reports would go back and forth.
+        let keeps_place = |at: &(Slot, NodeName)| {
+            let is_placed = self.placement.units.is_empty() || self.placement.units.contains(at);
+            self.unit(&at.0, &at.1).is_some_and(|unit| is_placed || unit.state == UnitState::Ready)
+        };
         for (role, replicas, rules) in self.all_roles() {
             let Some(node) = self.roles.suspensions.get(&role.name) else { continue };
             for name in self.local_requirements(replicas) {
                 facts.immobile.insert(name.clone(), node.clone());
                 facts.former_hosts.insert(name.clone(), node.clone());
                 facts.moves.retain(|slot, _| slot.service != *name);
-                facts.running.retain(|(slot, at)| slot.service != *name || at == node || self.unit(slot, at).is_some());
+                facts.running.retain(|unit| unit.0.service != *name || unit.1 == *node || keeps_place(unit));
             }
             let score = |node: &NodeName| self.score(replicas, rules, node);
             let is_best = self.members.keys().all(|other| other == node || score(other) < score(node))

@@ -175,8 +175,9 @@ impl Primary {
         if self.roles.assumes_replicas && active.is_empty() && !self.is_live(role) {
             return self.members.keys().map(|node| (node.clone(), Eligibility::Score(0))).collect();
         }
-        // A score command that fails says nothing about the data of its replica.
-        let ready = active.iter().filter(|node| !rules.has_score_command || score(node).is_some());
+        // A score command that fails, or prints a negative number, says nothing about the data of its replica.
+        let is_comparable = |node: &NodeName| !rules.has_score_command || score(node) >= Some(0);
+        let ready = active.iter().filter(|node| is_comparable(node));
         let ready = self.count_with_data(replicas, &ready.collect());
         let is_forced = |node: &NodeName| {
             let mut switchovers = self.roles.switchovers.iter();
@@ -185,7 +186,7 @@ impl Primary {
             })
         };
         // A replica that was promoted last has all data by itself.
-        let has_enough = ready >= rules.min_ready as usize || !self.former_holders(replicas).is_empty();
+        let has_enough = ready >= rules.min_ready as usize || self.former_holders(replicas).iter().any(is_comparable);
         // An instance from before the service had a role may accept writes, and has no score.
         let mut live = self.units_in(replicas, &[UnitState::Starting, UnitState::Ready, UnitState::Stopping]);
         let outdated = live.find(|(unit, node)| unit.version != 0 && self.replica(replicas, node).is_none());

@@ -543,3 +543,68 @@ fn u9_role_returns_if_no_other_replica_can_be_promoted() {
     cluster.run_with_scores([9, 9, 9], 5);
     assert_eq!((cluster.take_promotions(), cluster.replica_on("n1")), (vec!["n2".into()], None));
 }
+
+#[test]
+fn failover_waits_only_briefly_for_a_holder_whose_agent_has_restarted() {
+    for (seconds, expected) in [(2, "n1"), (7, "n2")] {
+        let mut cluster = Cluster::with_role();
+        cluster.hangs.insert((node("n1"), "db".into()));
+        cluster.kill_node("n1");
+        cluster.run_transition();
+        cluster.up.insert(node("n1"));
+        cluster.nodes.insert(node("n1"), new_recovery(&node("n1")));
+        cluster.run_transition();
+        cluster.run_with_scores([9, 6, 5], seconds);
+        cluster.mark_ready(&node("n1"), &cluster.replica_on("n1").unwrap());
+        cluster.run_with_scores([9, 6, 5], 2);
+        assert_eq!(cluster.take_promotions(), [expected]);
+    }
+}
+
+#[test]
+fn p4_replacement_must_reach_a_score_from_after_the_move() {
+    let mut cluster = Cluster::with_role();
+    cluster.add_spare();
+    cluster.run_with_scores([0, 0, 0], 1);
+    let slot = cluster.replica_on("n3").unwrap();
+    cluster.direct(Directive::Move(slot.clone(), node("n4"))).unwrap();
+    cluster.report_fact(&node("n4"), &slot, ProcessEventKind::Score(Some(0)));
+    cluster.write_record();
+    for (score, lags) in [(9, true), (0, false)] {
+        cluster.run_with_scores([score, 0, 0], 1);
+        let record = cluster.catalog.attributes.value(&AttributeKey::data_nodes(&name("db"))).unwrap();
+        assert_eq!(record.contains("n4=catching-up"), lags, "{record}");
+    }
+}
+
+#[test]
+fn replica_moves_with_its_group() {
+    for instances in [1, 3] {
+        let (mut disk, mut database) =
+            (service("disk", &[]), Service { requires: vec![name("disk")], ..database(instances) });
+        (disk.placement.count, database.placement.with) = (Count::Exactly(instances), Some(name("disk")));
+        let mut cluster = Cluster::new(&NODES, vec![disk, database]);
+        cluster.run_with_scores([5, 5, 5], 5);
+        cluster.add_spare();
+        assert_eq!(cluster.direct(Directive::Move(slot("disk"), node("n4"))).is_ok(), instances > 1);
+        cluster.run_with_scores([5, 5, 5], 5);
+        assert_eq!(cluster.replica_on("n4").is_some(), instances > 1);
+    }
+}
+
+#[test]
+fn p4_replica_with_a_negative_score_does_not_count() {
+    for (scores, lost) in [([9, 5, -1], "n1"), ([-1, 5, 9], "n3")] {
+        let mut database = database(3);
+        let Promotion::Replicas(role) = &mut database.promotion else { panic!("it has a role") };
+        Arc::make_mut(role).promotion = Promotion::Role(RoleRules { min_ready: 2, has_score_command: true });
+        let mut cluster = Cluster::new(&NODES, vec![database]);
+        cluster.run_with_scores([9, 5, 5], 5);
+        cluster.kill_node(lost);
+        cluster.add_spare();
+        cluster.run_with_scores(scores, 20);
+        assert_eq!(cluster.take_promotions(), ["n1"]);
+        let moved = (0..3).map(|index| Directive::Move(Slot { service: name("db"), index }, node("n4")));
+        moved.for_each(|directive| assert!(cluster.direct(directive).is_err(), "a new replica needs a primary"));
+    }
+}

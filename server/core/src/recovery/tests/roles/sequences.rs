@@ -36,6 +36,7 @@ enum Step {
     SwitchOver(usize),
     ShutDown,
     PowerFailure,
+    SlowPromotion,
     Colocate,
     Everywhere,
 }
@@ -75,6 +76,7 @@ fn draw(seed: u32) -> Vec<Step> {
             Step::SwitchOver(below(4)),
             Step::ShutDown,
             Step::PowerFailure,
+            Step::SlowPromotion,
             Step::Colocate,
             Step::Everywhere,
         ];
@@ -177,6 +179,11 @@ impl Run {
                 self.cluster.mark_ready(&at, &slot);
             }
         }
+        let promotion =
+            self.cluster.running.iter().find(|((_, slot), (_, is_ready))| slot.service.is_role() && !is_ready);
+        if let Some((at, slot)) = promotion.map(|(unit, _)| unit.clone()).filter(|_| self.ticks.is_multiple_of(23)) {
+            self.cluster.mark_ready(&at, &slot);
+        }
         self.cluster.write_record();
         self.cluster.advance(100);
         self.check_promotions()
@@ -190,13 +197,11 @@ impl Run {
         };
         let stop = |text| Edit::SetIntent(name(text), catalog.is_wanted(&name(text)).then_some(Intent::Stopped));
         Some(match step {
-            // These counts need another `min_ready`.
-            Step::Scale(1 | 4..) | Step::Everywhere if self.confirmed.is_some() => return None,
+            // No fixed `min_ready` suits these counts.
+            Step::Scale(1) | Step::Everywhere if self.confirmed.is_some() => return None,
             Step::Synchronize => {
-                let Promotion::Replicas(role) = &mut self.database.promotion else { return None };
-                Arc::make_mut(role).promotion = Promotion::Role(RoleRules { min_ready: 2, has_score_command: true });
                 self.confirmed = Some(0);
-                Edit::UpdateInPlace(self.database.clone().into())
+                return self.edit_for(Step::Scale(3));
             }
             Step::Drain(host) => {
                 Edit::Drain(node(HOSTS[host]), (!catalog.drained.contains_key(&node(HOSTS[host]))).then(String::new))
@@ -209,6 +214,10 @@ impl Run {
             Step::Scale(count) => {
                 let edit = if placement.count == Count::Every { Edit::Put } else { Edit::UpdateInPlace };
                 placement.count = Count::Exactly(count);
+                if let (Some(_), Promotion::Replicas(role)) = (self.confirmed, &mut self.database.promotion) {
+                    let rules = RoleRules { min_ready: count.max(3) - 1, has_score_command: true };
+                    Arc::make_mut(role).promotion = Promotion::Role(rules);
+                }
                 edit(self.database.clone().into())
             }
             Step::Everywhere => {
@@ -261,6 +270,7 @@ impl Run {
                 self.cluster.run_transition();
             }
             Step::PowerFailure => power_failure(&mut self.cluster),
+            Step::SlowPromotion => self.cluster.hangs.extend(HOSTS.map(|host| (node(host), "db:promoted".into()))),
             Step::Transition => self.cluster.run_transition(),
             Step::ShutDown if self.cluster.direct(Directive::ShutDown).is_ok() => {
                 self.play(Step::Wait(20))?;
@@ -346,6 +356,24 @@ fn p4_known_sequences_lose_no_write() {
         vec![Wait(30), Redefine, Scale(1)],
         vec![Wait(15), MaintainAll, Drain(0)],
         vec![MaintainAll, Scale(2)],
+        vec![Wait(200), Maintain(1), Stop, Transition, Drain(0)],
+        vec![
+            Lag(3),
+            Synchronize,
+            Exclude(2),
+            Redefine,
+            Crash(0),
+            Wait(30),
+            Exclude(0),
+            Exclude(0),
+            Crash(0),
+            Wait(30),
+            Power(1),
+            Redefine,
+        ],
+        vec![Synchronize, Move(2, 3), Wait(5), Power(1), Wait(5), Stop],
+        vec![SlowPromotion, SwitchOver(1), Wait(5), Stop, Drain(1)],
+        vec![Lag(1), Lag(2), Synchronize, Scale(4), Wait(80), Exclude(3), Scale(3), Wait(80), Power(0)],
         vec![Lag(2), Synchronize, Wait(200), Power(1), Power(0)],
         vec![Lag(3), Lag(1), Synchronize, Move(1, 3), Wait(200), Crash(0), Wait(5), Power(2), Exclude(0)],
         vec![MaintainAll, Scale(2), Restart, RestartInstance(0), Drain(1)],
