@@ -275,7 +275,8 @@ impl Run {
                 self.switch_over(Some(holder), Some(other), false);
                 self.world.run_for(SECOND * 10);
             }
-            3 => {
+            // A replica with a negative score does not count for `min_ready`.
+            3 if promoted.len() + others.len() > self.rules.min_ready as usize => {
                 self.world.roles.replicas[holder].is_barred = true;
                 self.expect("P4", |promoted| !promoted.contains(&holder));
             }

@@ -70,7 +70,14 @@ impl Primary {
         if self.roles.switchovers.range(Slot::all_of(role)).any(|(_, moving)| moving.cause == SwitchoverCause::Force) {
             return None;
         }
-        let (known, due) = (self.known_handover(role), self.due_holders(role, replicas));
+        let (mut known, due) = (self.known_handover(role), self.due_holders(role, replicas));
+        // Once the node is back from its drain, its absence is a failure again.
+        if let Some(HandoverRecord { node, kind: kind @ HandoverKind::Drain }) = &mut known
+            && self.members.contains_key(node)
+            && !self.catalog.drained.contains_key(node)
+        {
+            *kind = HandoverKind::Stop;
+        }
         let plan =
             |node: &NodeName| HandoverRecord { node: node.clone(), kind: self.planned_kind(role, replicas, node) };
         if let Some(holder) = self.ready_node(role) {
@@ -264,9 +271,12 @@ impl Primary {
                 facts.running.retain(|unit| unit.0.service != *name || unit.1 == *node || keeps_place(unit));
             }
             let score = |node: &NodeName| self.score(replicas, rules, node);
-            let is_best = self.members.keys().all(|other| other == node || score(other) < score(node))
-                || self.fails_elsewhere(&role.name, node)
-                    && self.members.keys().all(|other| score(other) <= score(node));
+            // A score may miss the last writes after a restart, so the last holder wins a tie unless it is to hand over.
+            let stays = self.known_handover(&role.name).is_some_and(|record| record.kind != HandoverKind::CatchUp)
+                && self.units_in(&role.name, &[UnitState::Failed]).all(|(_, at)| at != node);
+            let wins_tie = stays || self.fails_elsewhere(&role.name, node);
+            let rival = self.members.keys().filter(|other| *other != node).filter_map(score).max();
+            let is_best = score(node) > rival || wins_tie && score(node) == rival;
             if is_best && self.units_in(&role.name, &[UnitState::Starting]).all(|(_, at)| at == node) {
                 facts.immobile.insert(role.name.clone(), node.clone());
             }

@@ -64,8 +64,9 @@ impl Primary {
                 |unit: &UnitReport| unit.token.is_none() && !unit.safety.is_stray && unit.version != service.version;
             slot.service == service.name && service.is_exclusive() && self.unit(slot, at).is_some_and(is_old)
         };
-        let (slot, at) =
-            self.misplaced.iter().find(|unit| is_apart(unit) || shares_storage(unit) || is_nameless(unit))?;
+        let misplaced = self.misplaced.iter().find(|unit| is_apart(unit) || shares_storage(unit) || is_nameless(unit));
+        let retained = || self.rollouts.queued.iter().filter(is_apart).find(|unit| self.is_retained(unit));
+        let (slot, at) = misplaced.or_else(retained)?;
         Some(format!("{slot} must stop on {at} first"))
     }
 }

@@ -1,5 +1,6 @@
 //! Tests that planned changes of a service with a promoted role lose no data.
 
+mod data_nodes;
 mod sequences;
 
 use super::*;
@@ -314,27 +315,6 @@ fn p4_service_stops_and_starts_while_its_drain_waits() {
 }
 
 #[test]
-fn p4_only_an_operator_starts_a_replica_on_a_node_without_data() {
-    let loss = |cluster: &mut Cluster| {
-        cluster.kill_node("n1");
-        cluster.run_transition();
-    };
-    for fault in [drain, loss] {
-        let mut cluster = Cluster::with_role();
-        let slot = cluster.replica_on("n1").unwrap();
-        cluster.add_spare();
-        fault(&mut cluster);
-        cluster.run_with_scores([9, 9, 5], 20);
-        assert_eq!((cluster.replica_on("n1"), cluster.replica_on("n4")), (None, None));
-        assert_eq!((cluster.host("vip").as_deref(), cluster.stage()), (Some("n2"), Stage::Recovered));
-        cluster.direct(Directive::Move(slot.clone(), node("n4"))).unwrap();
-        cluster.run_with_scores([9, 9, 5], 5);
-        assert_eq!(cluster.replica_on("n4"), Some(slot));
-        assert_eq!(cluster.data_nodes(), ["n2", "n3", "n4"]);
-    }
-}
-
-#[test]
 fn p4_lagging_replicas_wait_for_the_holder_that_was_drained_last() {
     for is_off in [false, true] {
         let mut cluster = Cluster::with_role();
@@ -383,61 +363,6 @@ fn p4_lagging_replicas_wait_for_the_slow_restart_of_a_holder_in_any_change() {
             assert_eq!(cluster.host("vip").as_deref(), Some("n1"), "change {number}: {:?}", cluster.log);
             assert!(cluster.take_promotions().iter().all(|host| host == "n1"), "change {number}");
         }
-    }
-}
-
-#[test]
-fn p4_replacement_counts_only_after_it_has_caught_up() {
-    let changes: [fn(&mut Cluster); 2] = [
-        |cluster| cluster.direct(Directive::Move(cluster.replica_on("n3").unwrap(), node("n4"))).unwrap(),
-        |cluster| {
-            let (key, attributes) =
-                (AttributeKey::data_nodes(&name("db")), &mut Arc::make_mut(&mut cluster.catalog).attributes);
-            let value = attributes.value(&key).unwrap().replace("n3=", "n3=former");
-            attributes.set(key, Some(Attribute { value, machine: 0 }));
-            cluster.edit(vec![]);
-        },
-    ];
-    for (change, lead) in changes.into_iter().flat_map(|change| [(change, 0), (change, 9)]) {
-        let mut cluster = Cluster::with_role();
-        cluster.add_spare();
-        change(&mut cluster);
-        cluster.run_with_scores([lead, 0, 0], 10);
-        cluster.kill_node("n1");
-        cluster.kill_node("n2");
-        // The node with the former data is out of reach too.
-        if cluster.replica_on("n3").is_none() {
-            cluster.kill_node("n3");
-        }
-        cluster.run_transition();
-        cluster.run_with_scores([lead, 0, 0], 20);
-        assert_eq!(cluster.take_promotions().len(), usize::from(lead == 0));
-    }
-}
-
-#[test]
-fn move_is_refused_to_another_replica_and_for_the_only_one() {
-    for instances in [1, 3] {
-        let mut cluster = Cluster::new(&NODES, vec![database(instances)]);
-        cluster.run_with_scores([5, 5, 9], 5);
-        assert!(cluster.direct(Directive::Move(cluster.replica_on("n3").unwrap(), node("n1"))).is_err());
-    }
-}
-
-#[test]
-fn node_has_one_replica_while_instances_get_numbers() {
-    for scores in [[9, 5, 5], [5, 9, 5], [5, 5, 9]] {
-        let mut everywhere = database(3);
-        everywhere.placement.count = Count::Every;
-        let mut cluster = Cluster::new(&NODES, vec![everywhere]);
-        cluster.run_with_scores(scores, 5);
-        cluster.edit(vec![Edit::Put(database(3).into())]);
-        for scores in [scores, [9, 9, 9]] {
-            cluster.run_with_scores(scores, 60);
-            let hosts = cluster.running.keys().filter(|(_, slot)| slot.service == name("db")).map(|(host, _)| host);
-            assert!(hosts.is_sorted_by(|a, b| a < b), "{:?}", cluster.log);
-        }
-        assert_eq!(cluster.running.len(), 4, "{:?}", cluster.log);
     }
 }
 
@@ -517,18 +442,6 @@ fn undrains_leave_a_waiting_holder_alone() {
 }
 
 #[test]
-fn p4_move_outlasts_a_power_failure_before_its_replica_is_ready() {
-    let mut cluster = Cluster::with_role();
-    cluster.add_spare();
-    cluster.hangs.insert((node("n4"), "db".into()));
-    cluster.direct(Directive::Move(cluster.replica_on("n3").unwrap(), node("n4"))).unwrap();
-    cluster.run_with_scores([9, 5, 5], 1);
-    cluster.kill_node("n1");
-    power_failure(&mut cluster);
-    assert_eq!(["n3", "n4"].map(|host| cluster.replica_on(host).is_some()), [false, true]);
-}
-
-#[test]
 fn u9_role_returns_if_no_other_replica_can_be_promoted() {
     let mut cluster = Cluster::with_role();
     cluster.fails.extend(["n2", "n3"].map(|host| (node(host), "db:promoted".into())));
@@ -562,49 +475,38 @@ fn failover_waits_only_briefly_for_a_holder_whose_agent_has_restarted() {
 }
 
 #[test]
-fn p4_replacement_must_reach_a_score_from_after_the_move() {
+fn p4_last_holder_wins_a_tie_after_a_power_failure() {
+    for (scores, holder) in [([9, 5, 5], "n1"), ([5, 9, 5], "n2")] {
+        let mut cluster = Cluster::new(&NODES, vec![database(3)]);
+        cluster.run_with_scores(scores, 5);
+        power_failure(&mut cluster);
+        cluster.run_with_scores([5, 5, 5], 5);
+        assert_eq!(cluster.take_promotions(), [holder; 2]);
+    }
+}
+
+#[test]
+fn holder_that_is_back_from_its_drain_can_fail_over() {
     let mut cluster = Cluster::with_role();
-    cluster.add_spare();
-    cluster.run_with_scores([0, 0, 0], 1);
-    let slot = cluster.replica_on("n3").unwrap();
-    cluster.direct(Directive::Move(slot.clone(), node("n4"))).unwrap();
-    cluster.report_fact(&node("n4"), &slot, ProcessEventKind::Score(Some(0)));
-    cluster.write_record();
-    for (score, lags) in [(9, true), (0, false)] {
-        cluster.run_with_scores([score, 0, 0], 1);
-        let record = cluster.catalog.attributes.value(&AttributeKey::data_nodes(&name("db"))).unwrap();
-        assert_eq!(record.contains("n4=catching-up"), lags, "{record}");
+    cluster.hangs.insert((node("n1"), "db:promoted".into()));
+    for reason in [Some(String::new()), None] {
+        cluster.edit(NODES.map(|host| Edit::Drain(node(host), reason.clone())).into());
+        cluster.run_with_scores([9, 6, 5], 3);
     }
+    cluster.kill_node("n1");
+    cluster.run_transition();
+    cluster.run_with_scores([9, 6, 5], 3);
+    assert_eq!(cluster.take_promotions(), ["n1", "n2"]);
 }
 
 #[test]
-fn replica_moves_with_its_group() {
-    for instances in [1, 3] {
-        let (mut disk, mut database) =
-            (service("disk", &[]), Service { requires: vec![name("disk")], ..database(instances) });
-        (disk.placement.count, database.placement.with) = (Count::Exactly(instances), Some(name("disk")));
-        let mut cluster = Cluster::new(&NODES, vec![disk, database]);
-        cluster.run_with_scores([5, 5, 5], 5);
-        cluster.add_spare();
-        assert_eq!(cluster.direct(Directive::Move(slot("disk"), node("n4"))).is_ok(), instances > 1);
-        cluster.run_with_scores([5, 5, 5], 5);
-        assert_eq!(cluster.replica_on("n4").is_some(), instances > 1);
-    }
-}
-
-#[test]
-fn p4_replica_with_a_negative_score_does_not_count() {
-    for (scores, lost) in [([9, 5, -1], "n1"), ([-1, 5, 9], "n3")] {
-        let mut database = database(3);
-        let Promotion::Replicas(role) = &mut database.promotion else { panic!("it has a role") };
-        Arc::make_mut(role).promotion = Promotion::Role(RoleRules { min_ready: 2, has_score_command: true });
-        let mut cluster = Cluster::new(&NODES, vec![database]);
-        cluster.run_with_scores([9, 5, 5], 5);
-        cluster.kill_node(lost);
-        cluster.add_spare();
-        cluster.run_with_scores(scores, 20);
-        assert_eq!(cluster.take_promotions(), ["n1"]);
-        let moved = (0..3).map(|index| Directive::Move(Slot { service: name("db"), index }, node("n4")));
-        moved.for_each(|directive| assert!(cluster.direct(directive).is_err(), "a new replica needs a primary"));
-    }
+fn rival_waits_for_the_end_of_a_handover() {
+    let (mut cluster, mut rival) = (Cluster::with_role(), service("a", &[]));
+    (rival.placement.apart, rival.placement.preferred) = (vec![name("db")], vec![node("n1")]);
+    rival.placement.only_preferred = true;
+    cluster.edit(vec![Edit::Put(rival.into())]);
+    cluster.run_with_scores([9, 5, 5], 30);
+    assert_eq!((cluster.host("a"), cluster.host("vip").as_deref()), (None, Some("n1")));
+    cluster.run_with_scores([9, 9, 5], 10);
+    assert_eq!((cluster.host("a").as_deref(), cluster.replica_on("n1")), (Some("n1"), None));
 }

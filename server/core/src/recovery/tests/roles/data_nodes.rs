@@ -1,0 +1,139 @@
+//! Tests where replicas run, and which of them count for `min_ready`.
+
+use super::*;
+
+#[test]
+fn p4_only_an_operator_starts_a_replica_on_a_node_without_data() {
+    let loss = |cluster: &mut Cluster| {
+        cluster.kill_node("n1");
+        cluster.run_transition();
+    };
+    for fault in [drain, loss] {
+        let mut cluster = Cluster::with_role();
+        let slot = cluster.replica_on("n1").unwrap();
+        cluster.add_spare();
+        fault(&mut cluster);
+        cluster.run_with_scores([9, 9, 5], 20);
+        assert_eq!((cluster.replica_on("n1"), cluster.replica_on("n4")), (None, None));
+        assert_eq!((cluster.host("vip").as_deref(), cluster.stage()), (Some("n2"), Stage::Recovered));
+        cluster.direct(Directive::Move(slot.clone(), node("n4"))).unwrap();
+        cluster.run_with_scores([9, 9, 5], 5);
+        assert_eq!(cluster.replica_on("n4"), Some(slot));
+        assert_eq!(cluster.data_nodes(), ["n2", "n3", "n4"]);
+    }
+}
+
+#[test]
+fn p4_replacement_counts_only_after_it_has_caught_up() {
+    let changes: [fn(&mut Cluster); 2] = [
+        |cluster| cluster.direct(Directive::Move(cluster.replica_on("n3").unwrap(), node("n4"))).unwrap(),
+        |cluster| {
+            let (key, attributes) =
+                (AttributeKey::data_nodes(&name("db")), &mut Arc::make_mut(&mut cluster.catalog).attributes);
+            let value = attributes.value(&key).unwrap().replace("n3=", "n3=former");
+            attributes.set(key, Some(Attribute { value, machine: 0 }));
+            cluster.edit(vec![]);
+        },
+    ];
+    for (change, lead) in changes.into_iter().flat_map(|change| [(change, 0), (change, 9)]) {
+        let mut cluster = Cluster::with_role();
+        cluster.add_spare();
+        change(&mut cluster);
+        cluster.run_with_scores([lead, 0, 0], 10);
+        cluster.kill_node("n1");
+        cluster.kill_node("n2");
+        // The node with the former data is out of reach too.
+        if cluster.replica_on("n3").is_none() {
+            cluster.kill_node("n3");
+        }
+        cluster.run_transition();
+        cluster.run_with_scores([lead, 0, 0], 20);
+        assert_eq!(cluster.take_promotions().len(), usize::from(lead == 0));
+    }
+}
+
+#[test]
+fn move_is_refused_to_another_replica_and_for_the_only_one() {
+    for instances in [1, 3] {
+        let mut cluster = Cluster::new(&NODES, vec![database(instances)]);
+        cluster.run_with_scores([5, 5, 9], 5);
+        assert!(cluster.direct(Directive::Move(cluster.replica_on("n3").unwrap(), node("n1"))).is_err());
+    }
+}
+
+#[test]
+fn node_has_one_replica_while_instances_get_numbers() {
+    for scores in [[9, 5, 5], [5, 9, 5], [5, 5, 9]] {
+        let mut everywhere = database(3);
+        everywhere.placement.count = Count::Every;
+        let mut cluster = Cluster::new(&NODES, vec![everywhere]);
+        cluster.run_with_scores(scores, 5);
+        cluster.edit(vec![Edit::Put(database(3).into())]);
+        for scores in [scores, [9, 9, 9]] {
+            cluster.run_with_scores(scores, 60);
+            let hosts = cluster.running.keys().filter(|(_, slot)| slot.service == name("db")).map(|(host, _)| host);
+            assert!(hosts.is_sorted_by(|a, b| a < b), "{:?}", cluster.log);
+        }
+        assert_eq!(cluster.running.len(), 4, "{:?}", cluster.log);
+    }
+}
+
+#[test]
+fn p4_move_outlasts_a_power_failure_before_its_replica_is_ready() {
+    let mut cluster = Cluster::with_role();
+    cluster.add_spare();
+    cluster.hangs.insert((node("n4"), "db".into()));
+    cluster.direct(Directive::Move(cluster.replica_on("n3").unwrap(), node("n4"))).unwrap();
+    cluster.run_with_scores([9, 5, 5], 1);
+    cluster.kill_node("n1");
+    power_failure(&mut cluster);
+    assert_eq!(["n3", "n4"].map(|host| cluster.replica_on(host).is_some()), [false, true]);
+}
+
+#[test]
+fn p4_replacement_must_reach_a_score_from_after_the_move() {
+    let mut cluster = Cluster::with_role();
+    cluster.add_spare();
+    cluster.run_with_scores([0, 0, 0], 1);
+    let slot = cluster.replica_on("n3").unwrap();
+    cluster.direct(Directive::Move(slot.clone(), node("n4"))).unwrap();
+    cluster.report_fact(&node("n4"), &slot, ProcessEventKind::Score(Some(0)));
+    cluster.write_record();
+    for (score, lags) in [(9, true), (0, false)] {
+        cluster.run_with_scores([score, 0, 0], 1);
+        let record = cluster.catalog.attributes.value(&AttributeKey::data_nodes(&name("db"))).unwrap();
+        assert_eq!(record.contains("n4=catching-up"), lags, "{record}");
+    }
+}
+
+#[test]
+fn replica_moves_with_its_group() {
+    for instances in [1, 3] {
+        let (mut disk, mut database) =
+            (service("disk", &[]), Service { requires: vec![name("disk")], ..database(instances) });
+        (disk.placement.count, database.placement.with) = (Count::Exactly(instances), Some(name("disk")));
+        let mut cluster = Cluster::new(&NODES, vec![disk, database]);
+        cluster.run_with_scores([5, 5, 5], 5);
+        cluster.add_spare();
+        assert_eq!(cluster.direct(Directive::Move(slot("disk"), node("n4"))).is_ok(), instances > 1);
+        cluster.run_with_scores([5, 5, 5], 5);
+        assert_eq!(cluster.replica_on("n4").is_some(), instances > 1);
+    }
+}
+
+#[test]
+fn p4_replica_with_a_negative_score_does_not_count() {
+    for (scores, lost) in [([9, 5, -1], "n1"), ([-1, 5, 9], "n3")] {
+        let mut database = database(3);
+        let Promotion::Replicas(role) = &mut database.promotion else { panic!("it has a role") };
+        Arc::make_mut(role).promotion = Promotion::Role(RoleRules { min_ready: 2, has_score_command: true });
+        let mut cluster = Cluster::new(&NODES, vec![database]);
+        cluster.run_with_scores([9, 5, 5], 5);
+        cluster.kill_node(lost);
+        cluster.add_spare();
+        cluster.run_with_scores(scores, 20);
+        assert_eq!(cluster.take_promotions(), ["n1"]);
+        let moved = (0..3).map(|index| Directive::Move(Slot { service: name("db"), index }, node("n4")));
+        moved.for_each(|directive| assert!(cluster.direct(directive).is_err(), "a new replica needs a primary"));
+    }
+}
