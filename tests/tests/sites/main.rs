@@ -309,7 +309,9 @@ async fn departed_site_stays_out_until_rejoin() {
     sites.site_mut("rome").kill_and_restart(&["n1"]);
     rome.wait_for_output(&["status"], "change above.rejoin").await;
     let view = sites.client("berlin").view().await.unwrap().view.unwrap();
-    assert_eq!(Vec::from_iter(view.members.into_iter().map(|member| member.node_name)), ["berlin", "paris"]);
+    let mut names = Vec::from_iter(view.members.into_iter().map(|member| member.node_name));
+    names.sort();
+    assert_eq!(names, ["berlin", "paris"]);
     sites.rejoin("rome");
     sites.site_mut("rome").kill_and_restart(&["n1"]);
     sites.quorum().await;
