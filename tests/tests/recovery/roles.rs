@@ -177,6 +177,7 @@ async fn p1_frozen_agent_loses_the_role_before_the_next_promotion() {
 #[tokio::test]
 async fn p2_failed_promotion_leads_to_a_new_choice() {
     let database = Database::start([9, 8, 7], "n1").await;
+    database.allow_failover().await;
     database.create("refuse-n2");
     database.set_score("n1", -1);
     wait_until("n2 to refuse", async || database.steps().contains(&"refuse n2".to_owned())).await;

@@ -26,6 +26,9 @@ const CATCHING_UP: &str = "catching-up";
 /// Stands for the id of a node whose replica has moved away. It may return if its start on the new node fails.
 const REPLACED: &str = "replaced";
 
+/// The number of instances of a service that runs on every member.
+const UNLIMITED: usize = usize::MAX;
+
 fn is_id(text: &str) -> bool {
     text != CATCHING_UP && text != REPLACED
 }
@@ -35,8 +38,8 @@ impl Primary {
     fn services_with_data(&self) -> impl Iterator<Item = (&Service, usize)> {
         self.all_roles().filter_map(|(_, replicas, rules)| {
             let service = self.catalog.services.get(replicas)?;
-            let Count::Exactly(count) = service.placement.count else { return None };
-            (rules.has_score_command || rules.min_ready > 1).then_some((&**service, count as usize))
+            let count = if let Count::Exactly(count) = service.placement.count { count as usize } else { UNLIMITED };
+            (rules.has_score_command || rules.min_ready > 1).then_some((&**service, count))
         })
     }
 
@@ -54,8 +57,9 @@ impl Primary {
     /// Returns the members that take the place of a recorded node, and have yet to catch up.
     fn replacements(&self, service: &ServiceName, count: usize) -> BTreeSet<&NodeName> {
         let recorded = self.recorded_nodes(service);
-        let is_new =
-            |node: &&NodeName| recorded.get(*node).map_or(recorded.len() >= count, |id| *id != self.short_id(node));
+        let is_full = recorded.len() >= count
+            || count == UNLIMITED && recorded.keys().any(|node| !self.members.contains_key(node));
+        let is_new = |node: &&NodeName| recorded.get(*node).map_or(is_full, |id| *id != self.short_id(node));
         self.members.keys().filter(is_new).collect()
     }
 
@@ -70,7 +74,7 @@ impl Primary {
                 }
                 // After a reduction of the instances, `min_ready` does not cover the nodes that have yet to leave the record.
                 let recorded = self.recorded_nodes(service).into_values().filter(|id| is_id(id)).count();
-                with_data.len().saturating_sub(recorded.saturating_sub(count)).max(with_data.len().min(1))
+                with_data.len().saturating_sub(recorded.saturating_sub(count))
             }
             _ => ready.len(),
         }
@@ -91,8 +95,10 @@ impl Primary {
             !rules.has_score_command
                 || self.replica(replicas, holder).is_some_and(|state| state.score_peers == self.active_nodes(replicas))
         };
-        let holder = self.promoted_nodes(&replicas.role()).iter().filter(is_recent).filter_map(score).min();
-        holder.is_some_and(|target| score(node) >= Some(if rules.has_score_command { target } else { 0 }))
+        let holders = self.promoted_nodes(&replicas.role());
+        let holder = holders.iter().filter(is_recent).filter_map(score).min();
+        holders.contains(node)
+            || holder.is_some_and(|target| score(node) >= Some(if rules.has_score_command { target } else { 0 }))
     }
 
     pub(super) fn is_selected(&self, Service { placement, .. }: &Service, node: &NodeName) -> bool {

@@ -133,6 +133,16 @@ impl Primary {
         if let Some((_, node)) = stuck.filter(|_| !request.is_forced) {
             return Err(refusal(format!("the instance on {node} fails to stop, and may accept writes")));
         }
+        let lacks_score = |node: &&NodeName| {
+            self.single_role_with_score(&role).is_some()
+                && self.score(replicas, rules, node).is_none()
+                && !request.is_forced
+        };
+        if let Some(node) = from.as_ref().filter(lacks_score) {
+            return Err(refusal(format!(
+                "the score command fails on {node}; --force accepts the loss of its last writes"
+            )));
+        }
         let targets = request.to.clone().map_or_else(|| self.best_targets(&role, replicas, rules), |to| [to].into());
         let mut first_error = None;
         for to in targets {

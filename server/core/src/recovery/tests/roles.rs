@@ -510,3 +510,13 @@ fn rival_waits_for_the_end_of_a_handover() {
     cluster.run_with_scores([9, 9, 5], 10);
     assert_eq!((cluster.host("a").as_deref(), cluster.replica_on("n1")), (Some("n1"), None));
 }
+
+#[test]
+fn switchover_needs_force_while_the_holder_has_no_score() {
+    let mut cluster = Cluster::with_role();
+    cluster.run_with_scores([FAILS, 9, 9], 1);
+    for is_forced in [false, true] {
+        let request = Switchover { service: name("db"), from: None, to: None, is_forced };
+        assert_eq!(cluster.direct(Directive::SwitchOver(request)).is_ok(), is_forced);
+    }
+}

@@ -137,3 +137,32 @@ fn p4_replica_with_a_negative_score_does_not_count() {
         moved.for_each(|directive| assert!(cluster.direct(directive).is_err(), "a new replica needs a primary"));
     }
 }
+
+#[test]
+fn p4_new_member_does_not_stand_in_for_a_lost_one() {
+    for lead in [0, 9] {
+        let mut everywhere = database(3);
+        everywhere.placement.count = Count::Every;
+        let mut cluster = Cluster::new(&NODES, vec![everywhere]);
+        cluster.run_with_scores([9, 5, 5], 5);
+        cluster.kill_node("n3");
+        cluster.add_spare();
+        cluster.run_with_scores([lead, 0, 0], 5);
+        cluster.kill_node("n1");
+        cluster.kill_node("n2");
+        cluster.run_transition();
+        cluster.run_with_scores([lead, 0, 0], 10);
+        assert_eq!(cluster.take_promotions().concat(), if lead == 0 { "n1n4" } else { "n1" });
+    }
+}
+
+#[test]
+fn p4_only_remaining_replica_is_not_promoted_while_it_lags() {
+    let mut cluster = Cluster::with_role();
+    cluster.edit(vec![Edit::UpdateInPlace(database(1).into())]);
+    cluster.run_with_scores([9, 5, 5], 20);
+    cluster.kill_node("n1");
+    cluster.run_transition();
+    cluster.run_with_scores([9, 5, 5], 20);
+    assert_eq!(cluster.take_promotions(), ["n1"]);
+}

@@ -356,6 +356,7 @@ fn p4_known_sequences_lose_no_write() {
         vec![Wait(30), Redefine, Scale(1)],
         vec![Wait(15), MaintainAll, Drain(0)],
         vec![MaintainAll, Scale(2)],
+        vec![Synchronize, Move(2, 3), Wait(5), Move(1, 2), Wait(11), SwitchOver(3), Wait(5), PowerFailure],
         vec![Wait(200), Maintain(1), Stop, Transition, Drain(0)],
         vec![
             Lag(3),
