@@ -8,13 +8,14 @@ use super::{MemberRecord, Outbox, Primary, duties::is_unmanaged};
 use crate::{
     types::{
         Duration, Instant, NodeName, Slot,
-        service::{Failover, Units, stop_time},
+        service::{Failover, LossTimes, Units, stop_time},
     },
     wire::{UnitReport, UnitState},
 };
 
 /// Longest time for which a site that shuts down waits for its tickets to move, after its services have stopped.
-const TICKET_HANDOVER_TIMEOUT: Duration = Duration::from_secs(5);
+/// It includes the time in which a new primary frees no ticket.
+const TICKET_HANDOVER_TIMEOUT: Duration = LossTimes::LOCAL.ttl.saturating_add(Duration::from_secs(2));
 
 /// State of the wait for tickets to move while a site shuts down.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -91,8 +92,9 @@ impl Primary {
     pub(super) fn approve_departures(&mut self) -> bool {
         let ends_quorum = self.conditions.quorum_ends || self.shuts_down;
         // A node that left with the duty of an ended instance would be fenced, so record all changes first (F5).
+        let is_settled = self.duty_changes.is_empty() && !self.awaits_tickets();
         let may_leave = |node: &NodeName| {
-            self.duty_changes.is_empty()
+            is_settled
                 && if ends_quorum { self.stopping_members.is_empty() } else { !self.stopping_members.contains(node) }
         };
         let mut has_changed = false;

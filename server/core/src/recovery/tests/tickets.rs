@@ -152,3 +152,20 @@ fn h3_late_response_counts_from_its_request() {
         .on_response(sent_at, vec![TicketLease { ticket: name("shop"), left, stop_within: STOP_WITHIN, token: None }]);
     assert_eq!(leases.latest_start(&shop()), Some(sent_at + left));
 }
+
+#[test]
+fn shutdown_waits_until_the_ticket_has_left_or_its_time_is_over() {
+    for (remaining, seconds) in [(&[][..], 2), (&["shop"], 4)] {
+        let mut cluster = Cluster::with_ticket(shop());
+        cluster.direct(Directive::ShutDown).unwrap();
+        let mut departures_after = |ending: &[&str], seconds: u32| {
+            for _ in 0..seconds * 10 {
+                cluster.set_tickets(&[], ending);
+                cluster.advance(100);
+            }
+            cluster.nodes.values().filter(|recovery| recovery.shutdown_time().unwrap() <= cluster.now).count()
+        };
+        assert_eq!(departures_after(&["shop"], 6), 0);
+        assert_eq!(departures_after(remaining, seconds), 3);
+    }
+}
