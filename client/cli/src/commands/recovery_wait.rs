@@ -80,6 +80,13 @@ async fn await_goal(
         }
         goal.uncovered = services.filter(|service| !service.ticket.is_empty()).map(|service| service.name).collect();
     }
+    if let Some((moved, Some(_), _)) = goal.target {
+        let defined = app.client.services().await?.services;
+        let services = defined.iter().filter_map(|defined| defined.service.as_ref());
+        let chain = group_chain(services.clone());
+        let members = services.filter(|service| chain(&service.name).contains(&moved));
+        goal.group = members.map(|service| service.name.clone()).collect();
+    }
     if goal.decided.is_some()
         && let Some(blocker) = blocking_maintenance(app, &goal).await?
     {

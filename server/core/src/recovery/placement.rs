@@ -84,7 +84,7 @@ pub struct PlacementFacts {
     pub quorum_ends: bool,
     /// The services of replicas that run on beside their roles after a failed handover, with their nodes.
     pub retained_replicas: BTreeMap<ServiceName, NodeName>,
-    /// Services that start again on a node that their definitions may no longer select, to finish a handover.
+    /// Services that run on a node that their definitions may no longer select, to finish a handover.
     pub former_hosts: BTreeMap<ServiceName, NodeName>,
     /// The nodes that have the data of a service. Each keeps one instance for itself, even while it is absent.
     pub data_nodes: BTreeMap<ServiceName, BTreeSet<NodeName>>,

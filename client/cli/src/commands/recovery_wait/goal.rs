@@ -19,14 +19,14 @@ pub struct RecoveryGoal<'a> {
     /// A node that must have no instances left, except failed ones.
     drained: Option<&'a str>,
     /// An instance that must be ready on a given node. Without a number, any instance of the service will do.
-    target: Option<(&'a str, Option<u32>, &'a str)>,
+    pub(super) target: Option<(&'a str, Option<u32>, &'a str)>,
     /// The tokens of the target's role before a switchover. Any other token belongs to a later promotion.
     former_tokens: Vec<v1::Token>,
     /// The scope of a maintenance. Each ready instance in it must run on without its agent.
     pub(super) unattended: Option<&'a ScopeArgs>,
     /// The services with a ticket, which maintenance does not cover.
     pub(super) uncovered: Vec<String>,
-    /// The services that the maintenance of a service covers.
+    /// The services that the maintenance of a service covers, or that move with the target.
     pub(super) group: Vec<String>,
     /// The services that ran before the decision. Recovery does not wait for the start of a service that has failed
     /// earlier.
@@ -150,8 +150,7 @@ impl<'a> RecoveryGoal<'a> {
             && matches!(instance.state(), InstanceState::Claiming | InstanceState::Starting | InstanceState::Backoff)
             && instance.tries > 0
             && self.ready_before.is_some_and(|services| services.contains(&instance.service));
-        // The replica may be a later member of the group that moves.
-        let is_target = |(_, index, node): (_, Option<u32>, _)| index.is_some() && instance.node_name == node;
+        let is_target = |(_, _, node)| instance.node_name == node && self.group.contains(&instance.service);
         restarts
             || self.target.is_some_and(is_target) && instance.reason.starts_with("catches up")
             || self.must_end(instance) && !has_failed(instance)
@@ -236,9 +235,12 @@ impl<'a> RecoveryGoal<'a> {
             instance.service == service && index.is_none_or(|index| instance.instance == index)
         };
         let instances = recovery.instances.iter().filter(is_target);
+        // A switchover also waits for a replica that restarts.
+        let is_involved =
+            |instance| is_target(&instance) || index.is_none() && instance.service == without_role(service);
         let is_over = recovery.stage() == RecoveryStage::Recovered
             && !awaits_fencing(recovery, |name| name == service)
-            && !instances.clone().any(|instance| is_transient(instance.state()));
+            && !recovery.instances.iter().any(|instance| is_involved(instance) && is_transient(instance.state()));
         // A role that has failed is on no node, even if it is still wanted there.
         let placed = instances.filter(|instance| instance.wanted && (index.is_some() || !has_failed(instance)));
         let nodes: Vec<_> = placed.map(|instance| instance.node_name.as_str()).collect();

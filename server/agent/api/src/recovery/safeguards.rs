@@ -238,6 +238,20 @@ pub(super) fn loss_timeout_warning(_: &Catalog, after: &Catalog, service: &Servi
     })
 }
 
+/// Returns a warning if a service with a role gets more instances, and its `min_ready` does not grow by as many.
+pub(super) fn growth_warning(before: &Catalog, _: &Catalog, service: &Service) -> Option<String> {
+    let size = |service: &Service| match (service.placement.count, service.role()?.as_role()?) {
+        (Count::Exactly(count), (_, rules)) => Some((count, rules.min_ready)),
+        _ => None,
+    };
+    let ((old_count, old_min), (count, min_ready)) = size(before.services.get(&service.name)?).zip(size(service))?;
+    let needed = old_min + count.saturating_sub(old_count);
+    (count > old_count && min_ready < needed).then(|| {
+        let name = &service.name;
+        format!("service {name}: with more instances, a failover can promote one that lacks writes, unless promoted.min_ready is {needed}")
+    })
+}
+
 /// Returns a warning if a single instance, such as an address, is placed with any replica and not with the promoted one.
 pub(super) fn replica_warning(_: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
     let with = service.placement.with.as_ref().filter(|_| service.is_single())?;

@@ -41,6 +41,8 @@ struct Cost {
     domain_count: usize,
     /// Whether the instance does not run on this node yet (U1).
     is_move: bool,
+    /// Whether the node has no promoted replica of the service.
+    is_unpromoted: bool,
     /// The number of all instances on this node.
     load: usize,
     /// A hash of service and node, so that few instances move when a node joins or leaves (rendezvous hashing, Thaler
@@ -115,9 +117,10 @@ impl Placer<'_> {
         let mut running = of_service(&self.facts.running, &service.name);
         let runs = running.any(|(slot, node)| is_own_slot(slot) && *node == host.name && is_not_moving_away(slot));
         let preferred = placement.preferred.iter().position(|name| *name == host.name);
+        let eligibility = |role: &Service| self.facts.eligibility.get(&(role.name.clone(), host.name.clone()));
         Cost {
             is_not_requested: !is_move_target && !self.is_immobile(service, host),
-            role: match self.facts.eligibility.get(&(service.name.clone(), host.name.clone())) {
+            role: match eligibility(service) {
                 Some(Eligibility::Promoted) => (!runs, Reverse(0)),
                 Some(Eligibility::Score(score)) => (true, Reverse(*score)),
                 _ => (false, Reverse(0)),
@@ -136,6 +139,7 @@ impl Placer<'_> {
             preference: preferred.unwrap_or(placement.preferred.len()),
             domain_count: placement.spread.as_ref().map_or(0, |key| self.count_in_domain(service, key, host)),
             is_move: !runs,
+            is_unpromoted: service.role().is_none_or(|role| eligibility(role) != Some(&Eligibility::Promoted)),
             load: self.load.get(&host.name).copied().unwrap_or_default(),
             hash: rendezvous_hash(&service.name, &host.name),
         }

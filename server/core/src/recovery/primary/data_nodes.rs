@@ -66,14 +66,15 @@ impl Primary {
     /// Returns how many of these replicas count for `min_ready`. All do if they include the last holder or all recorded
     /// nodes, since no other has more data then.
     pub(super) fn count_with_data(&self, service: &ServiceName, ready: &BTreeSet<&NodeName>) -> usize {
+        let recorded = self.recorded_nodes(service);
         match self.services_with_data().find(|(other, _)| other.name == *service) {
-            Some((_, count)) if self.recorded_nodes(service).keys().any(|node| !ready.contains(node)) => {
+            Some((_, count)) if recorded.keys().any(|node| !ready.contains(node)) => {
                 let with_data = ready - &self.replacements(service, count);
                 if self.recorded_holder(&service.role()).is_some_and(|holder| with_data.contains(&holder)) {
                     return ready.len();
                 }
                 // After a reduction of the instances, `min_ready` does not cover the nodes that have yet to leave the record.
-                let recorded = self.recorded_nodes(service).into_values().filter(|id| is_id(id)).count();
+                let recorded = recorded.values().filter(|id| is_id(id)).count();
                 with_data.len().saturating_sub(recorded.saturating_sub(count))
             }
             _ => ready.len(),
@@ -119,9 +120,21 @@ impl Primary {
             let ready = of_service(&self.placement.units, name).filter(|(slot, node)| self.is_ready(slot, node));
             let ready: BTreeMap<_, _> = ready.map(|(_, node)| (node.clone(), id(node))).collect();
             let mut nodes = known.clone();
-            if ready.len() == count && ready.keys().any(|node| self.has_caught_up(service, node)) {
+            let may_leave = |node: &NodeName| self.replica(name, node).is_none();
+            if ready.len() == count
+                && known.keys().any(may_leave)
+                && ready.keys().any(|node| self.has_caught_up(service, node))
+            {
                 let lags = ready.keys().any(|node| !self.has_caught_up(service, node));
-                nodes.retain(|node, id| self.replica(name, node).is_some() || lags && is_id(id));
+                nodes.retain(|node, id| !may_leave(node) || lags && is_id(id));
+            }
+            // With `every_member`, no move replaces a node. The absent ones are forgotten when they are the majority.
+            if count == UNLIMITED
+                && known.len() > 2 * self.members.len()
+                && ready.len() > 1
+                && ready.keys().all(|node| self.has_caught_up(service, node))
+            {
+                nodes.retain(|node, _| self.members.contains_key(node));
             }
             self.note_starting_replacements(name, count, &mut nodes);
             let has_holder = self.ready_node(&name.role()).is_some();

@@ -3,7 +3,7 @@
 
 use alloc::{collections::BTreeSet, format, string::String, sync::Arc, vec, vec::Vec};
 
-use super::{Primary, switchover::SwitchoverCause};
+use super::Primary;
 use crate::{
     recovery::placement::{Obstacle, PlacementFacts, of_service},
     types::{
@@ -20,7 +20,7 @@ pub(super) struct FailedHandover {
     /// The score that another replica must reach before the next attempt. None if all others have failed to promote:
     /// an operator decides then.
     score: Option<i64>,
-    /// Whether the role can return to the replica. If not, the replica stops, and the best other one is promoted.
+    /// Whether the role can return to the replica. If not, the change does not halt for it.
     can_return: bool,
 }
 
@@ -65,11 +65,7 @@ impl Primary {
             self.units_in(&role.name, &[UnitState::Starting, UnitState::Ready, UnitState::Stopping]).next().is_none()
                 && self.catalog.is_wanted(&role.name)
                 && self.roles.elections.get(*replicas).is_none_or(|election| !election.order.is_won)
-                && self
-                    .roles
-                    .switchovers
-                    .range(Slot::all_of(&role.name))
-                    .all(|(_, moving)| moving.cause != SwitchoverCause::Force)
+                && self.forced_targets(&role.name).next().is_none()
         };
         let lacks_handover = |primary: &Self, unit: &UnitReport, node: &NodeName| {
             let (replicas, at) = (&unit.slot.service, (unit.slot.clone(), node.clone()));
@@ -188,7 +184,29 @@ impl Primary {
         }
     }
 
-    /// Keeps the number of such a replica from other nodes, where it could not start. They get the number that is planned
+    /// Keeps a promoted replica on a node that its definition no longer selects, until one is ready on a selected node.
+    pub(super) fn add_successor_facts(&self, facts: &mut PlacementFacts) {
+        for (role, replicas, _) in self.all_roles().filter(|_| !self.roles.assumes_replicas) {
+            let service = self.catalog.services.get(replicas).filter(|service| !service.is_single());
+            let Some((service, holder)) = service.zip(self.ready_node(&role.name)) else { continue };
+            if !self.is_selected(service, holder)
+                && self.members.keys().any(|node| !self.is_excluded(replicas, node))
+                && self.active_nodes(replicas).iter().all(|node| self.is_excluded(replicas, node))
+            {
+                self.keep_replica(facts, replicas, holder);
+            }
+        }
+    }
+
+    /// Places a replica and its requirements on a node, whatever their definitions select.
+    pub(super) fn keep_replica(&self, facts: &mut PlacementFacts, replicas: &ServiceName, node: &NodeName) {
+        for name in self.local_requirements(replicas) {
+            facts.immobile.insert(name.clone(), node.clone());
+            facts.former_hosts.insert(name.clone(), node.clone());
+        }
+    }
+
+    /// Keeps the number of a retained replica from other nodes, where it could not start. They get the number that is planned
     /// for its own node, or else an unplaced one.
     fn keep_number(&self, facts: &mut PlacementFacts, slot: &Slot, node: &NodeName) {
         let planned = of_service(&self.placement.units, &slot.service);

@@ -11,7 +11,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{Primary, switchover::SwitchoverCause};
+use super::Primary;
 use crate::{
     database::{
         ChangeKind,
@@ -67,7 +67,7 @@ impl Primary {
     /// Returns the record that follows from the reports.
     fn current_handover(&self, role: &ServiceName) -> Option<HandoverRecord> {
         let (replicas, _) = self.single_role_with_score(role)?;
-        if self.roles.switchovers.range(Slot::all_of(role)).any(|(_, moving)| moving.cause == SwitchoverCause::Force) {
+        if self.forced_targets(role).next().is_some() {
             return None;
         }
         let (mut known, due) = (self.known_handover(role), self.due_holders(role, replicas));
@@ -126,7 +126,7 @@ impl Primary {
     pub(super) fn failed_holder(&self, replicas: &ServiceName) -> Option<NodeName> {
         let record = self.known_handover(&replicas.role()).filter(|record| record.kind == HandoverKind::Unplanned)?;
         let mut ready = self.units_in(replicas, &[UnitState::Ready]).map(|(_, node)| node);
-        let has_ended = self.units_in(replicas, &[UnitState::Ready]).all(|(_, node)| *node != record.node);
+        let has_ended = !self.has_ready_unit(replicas, &record.node);
         (has_ended && ready.any(|node| self.replica(replicas, node).is_some_and(|state| state.has_seen_holder)))
             .then_some(record.node)
     }
@@ -144,8 +144,12 @@ impl Primary {
         self.known_handover(role).filter(is_binding)
     }
 
+    fn has_ready_unit(&self, service: &ServiceName, node: &NodeName) -> bool {
+        self.units_in(service, &[UnitState::Ready]).any(|(_, at)| at == node)
+    }
+
     /// Returns whether an operator keeps a service from a node.
-    fn is_excluded(&self, name: &ServiceName, node: &NodeName) -> bool {
+    pub(super) fn is_excluded(&self, name: &ServiceName, node: &NodeName) -> bool {
         self.catalog.drained.contains_key(node)
             || self.catalog.services.get(name).is_some_and(|service| !self.is_selected(service, node))
     }
@@ -199,7 +203,7 @@ impl Primary {
             let record = self.binding_record(&role.name).filter(|_| self.catalog.is_wanted(&role.name))?;
             let may_start = record.kind == HandoverKind::CatchUp || !self.is_excluded(replicas, &record.node);
             let node = Some(record.node).filter(|node| may_start && self.members.contains_key(node))?;
-            let has_ended = self.units_in(replicas, &[UnitState::Ready]).all(|(_, at)| *at != node);
+            let has_ended = !self.has_ready_unit(replicas, &node);
             let lasts = self.roles.suspensions.contains_key(&role.name) && self.ready_node(&role.name).is_none();
             let mut holders = self.units_in(&role.name, &[UnitState::Ready]);
             ((has_ended || lasts) && holders.all(|(_, at)| *at == node)).then(|| (role.name.clone(), node))
@@ -238,7 +242,7 @@ impl Primary {
         } else {
             is_excluded
                 || self.catalog.is_maintained(replicas, &node)
-                || self.units_in(replicas, &[UnitState::Ready]).any(|(_, at)| *at == node)
+                || self.has_ready_unit(replicas, &node)
                 || !self.must_evacuate(&self.members[&node]) && !self.local_requirements(replicas).iter().any(fails)
         };
         must_wait.then_some(node)
@@ -246,9 +250,9 @@ impl Primary {
 
     /// Returns the recorded node, if its replica works and the candidate has not caught up with it in time.
     pub(super) fn unreached_node(&self, role: &ServiceName) -> Option<NodeName> {
-        let ((replicas, rules), record) = self.single_role_with_score(role).zip(self.known_handover(role))?;
+        let (replicas, rules) = self.single_role_with_score(role)?;
         let election = self.roles.elections.get(replicas).filter(|election| election.is_overdue)?;
-        Some(record.node).filter(|node| {
+        self.recorded_holder(role).filter(|node| {
             self.active_nodes(replicas).contains(node)
                 && !self.must_evacuate(&self.members[node])
                 && self.score(replicas, rules, node) > self.score(replicas, rules, &election.order.candidate)
@@ -264,9 +268,8 @@ impl Primary {
         };
         for (role, replicas, rules) in self.all_roles() {
             let Some(node) = self.roles.suspensions.get(&role.name) else { continue };
+            self.keep_replica(facts, replicas, node);
             for name in self.local_requirements(replicas) {
-                facts.immobile.insert(name.clone(), node.clone());
-                facts.former_hosts.insert(name.clone(), node.clone());
                 facts.moves.retain(|slot, _| slot.service != *name);
                 facts.running.retain(|unit| unit.0.service != *name || unit.1 == *node || keeps_place(unit));
             }

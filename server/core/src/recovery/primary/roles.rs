@@ -16,11 +16,8 @@ use alloc::{
 };
 
 use super::{
-    Primary,
-    elections::RunningElection,
-    handover::FailedHandover,
-    handover_records::HandoverRecord,
-    switchover::{RunningSwitchover, SwitchoverCause},
+    Primary, elections::RunningElection, handover::FailedHandover, handover_records::HandoverRecord,
+    switchover::RunningSwitchover,
 };
 use crate::{
     database::attributes::{Attribute, AttributeKey},
@@ -156,6 +153,7 @@ impl Primary {
     pub(super) fn add_role_facts(&self, facts: &mut PlacementFacts) {
         facts.moves.extend(self.roles.switchovers.iter().map(|(slot, moving)| (slot.clone(), moving.to.clone())));
         self.add_handover_facts(facts);
+        self.add_successor_facts(facts);
         self.add_suspension_facts(facts);
         self.add_data_facts(facts);
         for (role, replicas, rules) in self.all_roles() {
@@ -179,12 +177,7 @@ impl Primary {
         let is_comparable = |node: &NodeName| !rules.has_score_command || score(node) >= Some(0);
         let ready = active.iter().filter(|node| is_comparable(node));
         let ready = self.count_with_data(replicas, &ready.collect());
-        let is_forced = |node: &NodeName| {
-            let mut switchovers = self.roles.switchovers.iter();
-            switchovers.any(|(slot, moving)| {
-                slot.service == *role && moving.to == *node && moving.cause == SwitchoverCause::Force
-            })
-        };
+        let is_forced = |node: &NodeName| self.forced_targets(role).any(|target| target == node);
         // A replica that was promoted last has all data by itself.
         let has_enough = ready >= rules.min_ready as usize || self.former_holders(replicas).iter().any(is_comparable);
         // An instance from before the service had a role may accept writes, and has no score.

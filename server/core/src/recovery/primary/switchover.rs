@@ -86,12 +86,28 @@ impl Primary {
     pub(super) fn end_switchovers(&mut self) {
         let is_over = |(slot, moving): &(&Slot, &RunningSwitchover)| {
             let state = self.unit(slot, &moving.to).map(|unit| unit.state);
-            !self.placement.units.contains(&((*slot).clone(), moving.to.clone())) && !self.is_eligible(slot, &moving.to)
+            !self.placement.units.contains(&((*slot).clone(), moving.to.clone()))
+                && !self.awaits_restart(&slot.service)
+                && !self.is_eligible(slot, &moving.to)
                 || state == Some(UnitState::Ready)
                 || moving.is_tried && state != Some(UnitState::Starting)
         };
         let over: Vec<Slot> = self.roles.switchovers.iter().filter(is_over).map(|(slot, _)| slot.clone()).collect();
         self.roles.switchovers.retain(|slot, _| !over.contains(slot));
+    }
+
+    /// Returns whether a role waits for the restart of its last holder, as after a failed demotion.
+    fn awaits_restart(&self, role: &ServiceName) -> bool {
+        let found = self.single_role_with_score(role).zip(self.roles.suspensions.get(role));
+        found.is_some_and(|((replicas, _), node)| {
+            !self.active_nodes(replicas).contains(node) && self.awaited_node(role, replicas).is_some()
+        })
+    }
+
+    /// Returns the nodes that an operator wants to have a role, even without all data.
+    pub(super) fn forced_targets(&self, role: &ServiceName) -> impl Iterator<Item = &NodeName> {
+        let all = self.roles.switchovers.range(Slot::all_of(role)).map(|(_, moving)| moving);
+        all.filter(|moving| moving.cause == SwitchoverCause::Force).map(|moving| &moving.to)
     }
 
     fn is_eligible(&self, slot: &Slot, node: &NodeName) -> bool {
@@ -126,7 +142,9 @@ impl Primary {
                 None => return Err(refusal(format!("the instance on {from} is not promoted"))),
             },
         };
-        if self.roles.switchovers.get(&slot).is_some_and(|moving| Some(&moving.to) != request.to.as_ref()) {
+        if self.roles.switchovers.get(&slot).is_some_and(|moving| Some(&moving.to) != request.to.as_ref())
+            && !self.awaits_restart(&role)
+        {
             return Err(refusal("another switchover is under way"));
         }
         let stuck = self.units_in(replicas, &[UnitState::Stopping]).find(|(unit, _)| unit.safety.is_stuck);

@@ -520,3 +520,15 @@ fn switchover_needs_force_while_the_holder_has_no_score() {
         assert_eq!(cluster.direct(Directive::SwitchOver(request)).is_ok(), is_forced);
     }
 }
+
+#[test]
+fn switchover_keeps_its_target_through_a_restart_of_the_last_holder() {
+    for (target, score, winner) in [("n2", 9, "n2"), ("n3", 9, "n3"), ("n2", 5, "n1")] {
+        let mut cluster = Cluster::with_role();
+        let request = Switchover { service: name("db"), from: None, to: Some(node(target)), is_forced: false };
+        cluster.direct(Directive::SwitchOver(request)).unwrap();
+        crash(&mut cluster);
+        cluster.run_with_scores([9, score, score], 30);
+        assert_eq!(cluster.take_promotions(), [winner]);
+    }
+}

@@ -166,3 +166,54 @@ fn p4_only_remaining_replica_is_not_promoted_while_it_lags() {
     cluster.run_with_scores([9, 5, 5], 20);
     assert_eq!(cluster.take_promotions(), ["n1"]);
 }
+
+#[test]
+fn role_stays_until_a_replica_of_a_new_placement_is_ready() {
+    let on = |hosts: [&str; 2]| {
+        let mut database = database(2);
+        (database.placement.preferred, database.placement.only_preferred) = (hosts.map(node).into(), true);
+        database
+    };
+    let mut cluster = Cluster::new(&NODES, vec![on(["n1", "n2"]), address()]);
+    cluster.add_spare();
+    cluster.run_with_scores([9, 5, 0], 5);
+    cluster.hangs.extend(["n3", "n4"].map(|host| (node(host), "db".into())));
+    cluster.edit(vec![Edit::UpdateInPlace(on(["n3", "n4"]).into())]);
+    cluster.run_with_scores([9, 5, 0], 5);
+    assert_eq!((cluster.take_promotions(), cluster.host("vip").as_deref()), (vec!["n1".into()], Some("n1")));
+    cluster.mark_ready(&node("n3"), &cluster.replica_on("n3").unwrap());
+    cluster.run_with_scores([9, 5, 9], 15);
+    assert_eq!((cluster.take_promotions(), cluster.replica_on("n1")), (vec!["n3".into()], None));
+}
+
+#[test]
+fn change_from_every_member_keeps_the_promoted_node() {
+    for (scores, holder) in [([9, 5, 5], "n1"), ([5, 9, 5], "n2"), ([5, 5, 9], "n3")] {
+        let mut database = database(2);
+        (database.placement.count, database.placement.preferred) = (Count::Every, vec![]);
+        let mut cluster = Cluster::new(&NODES, vec![database.clone()]);
+        cluster.run_with_scores(scores, 5);
+        cluster.run_with_scores([9; 3], 1);
+        database.placement.count = Count::Exactly(2);
+        cluster.edit(vec![Edit::Put(database.into())]);
+        cluster.run_with_scores([9; 3], 60);
+        assert!(cluster.replica_on(holder).is_some(), "{holder}");
+    }
+}
+
+#[test]
+fn record_of_every_member_forgets_replaced_nodes_when_the_others_have_caught_up() {
+    let mut database = database(3);
+    database.placement.count = Count::Every;
+    let mut cluster = Cluster::new(&NODES, vec![database]);
+    cluster.run_with_scores([9, 5, 5], 5);
+    let (attributes, key) =
+        (&mut Arc::make_mut(&mut cluster.catalog).attributes, AttributeKey::data_nodes(&name("db")));
+    let value = [attributes.value(&key).unwrap(), "o1=1 o2=2 o3=3 o4=4"].join(" ");
+    attributes.set(key, Some(Attribute { value, machine: 0 }));
+    cluster.edit(vec![]);
+    cluster.run_with_scores([9, 9, 5], 5);
+    assert_eq!(cluster.data_nodes().len(), 7);
+    cluster.run_with_scores([9, 9, 9], 5);
+    assert_eq!(cluster.data_nodes(), NODES);
+}

@@ -352,6 +352,21 @@ fn p4_known_sequences_lose_no_write() {
     use Step::*;
     let sequences = [
         vec![Wait(1), Stop, Scale(1)],
+        vec![
+            Lag(1),
+            Synchronize,
+            Wait(200),
+            Power(3),
+            Colocate,
+            Crash(0),
+            Wait(30),
+            Drain(2),
+            Drain(0),
+            Wait(5),
+            Power(1),
+            Exclude(0),
+            Power(2),
+        ],
         vec![Wait(1), StopDisk, Exclude(0)],
         vec![Wait(30), Redefine, Scale(1)],
         vec![Wait(15), MaintainAll, Drain(0)],
