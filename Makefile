@@ -31,7 +31,7 @@ example-%: build ## Runs tests/examples/NAME: ip-failover, postgres or sites-pos
 ##@ Check
 
 verify: ## The test command: linters, schema, tests, SDKs, pages, compatibility
-	@.ci/checks '-j3 sources' '-j2 rust' '-j5 clusters'
+	@.ci/checks '-j3 sources' '-j2 rust' '-j5 clusters' databases
 
 verify-slow: ## Upgrades, packages, alerts, long simulations, mutants, fuzzing, advisories
 	@.ci/checks slow

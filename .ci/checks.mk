@@ -255,8 +255,13 @@ pages: programs buf venv
 	tests/pages/check $(BIN) $(PAGES)
 
 machines: programs
-	needs root python curl jq openssl systemctl dbus fence-agents resource-agents postgresql paf stateful redis mariadb nftables
+	needs root python curl jq openssl systemctl dbus fence-agents resource-agents postgresql stateful nftables
 	tests/machines/check $(BIN) $(ARGS)
+
+# The resource agents of databases start hundreds of processes in each action. Beside other checks they miss their time limits.
+databases: programs
+	needs root python jq resource-agents postgresql paf redis mariadb nftables
+	JOBS=1 tests/machines/check $(BIN) ^database_
 
 released-api-python: venv
 released-api-typescript: node-modules
@@ -290,7 +295,7 @@ slow-tests: programs
 
 slow-machines: programs
 	needs root python jq resource-agents postgresql paf nftables
-	tests/machines/check $(BIN) ^slow_
+	JOBS=1 tests/machines/check $(BIN) ^slow_
 
 histories: programs $(SDKS:%=build-%)
 	needs python node go java

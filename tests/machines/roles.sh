@@ -7,6 +7,8 @@ promoted_on() {
     (map(select(.promoted).node_name) | length == 1 and (.[0] | test(\"$2\")))" recovery
 }
 
+promoted_node() { q -o json recovery | jq -er '.recovery.replicas[] | select(.promoted).node_name'; }
+
 # has_roles PRIMARY REPLICA...: asks the resources, through the functions $KIND_is_primary and $KIND_follows.
 has_roles() {
   local node
@@ -34,7 +36,7 @@ changes_roles() {
   exits 0 . q service switchover db --to n2 --dry-run
   lose n3
   REPLICAS=2 await promoted_on db 'n[12]'
-  node=$(q -o json recovery | jq -r '.recovery.replicas[] | select(.promoted).node_name')
+  node=$(promoted_node)
   await has_roles "$node" "$(others n3 | grep -v "$node")"
   "${KIND}_write" "$node" 3
 
@@ -124,14 +126,57 @@ test_drain_with_fencing_waits_for_a_replica_with_the_data() {
   REPLICAS=2 await promoted_on db n3
 }
 
+test_move_waits_for_its_own_replica_and_growth_is_reported() {
+  local instance
+  database() {
+    echo "[services.db]
+      $(daemon db)
+      placement = { instances = $1, preferred = ['n1', 'n2'] }
+      promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'cat $R/\$QUORATE_NODE.score'], min_ready = $2 }"
+  }
+  start_cluster
+  echo 9 >"$R/n1.score" && echo 5 | tee "$R"/n{2,3}.score
+  database 2 2 | apply
+  database 3 2 | says 'unless promoted.min_ready is 3' q service apply - --dry-run
+  database 3 3 | not says 'unless promoted.min_ready' q service apply - --dry-run
+  sentinel n1
+  instance=db/$(q -o json recovery | jq '.recovery.instances[] | select(.service == "db" and .node_name == "n2").instance')
+  q service move "$instance" n3
+  await says 'catches up' q service show db
+  await exits 6 'catches up' q service move "$instance" n3 --wait=3s
+  q service move sentinel n3 --wait=90s
+  echo 9 >"$R/n3.score"
+  q service move "$instance" n3 --wait=90s
+}
+
 redis_is_primary() { says '^master' on "$1" redis-cli role; }
 redis_follows() { says "^slave,$2,6379,connected" on "$1" sh -c 'redis-cli role | paste -sd,'; }
 redis_write() { says '^1$' on "$1" redis-cli sadd numbers "$2"; }
 redis_has() { says "^$2$" on "$1" redis-cli scard numbers; }
-test_redis_changes_roles() {
+database_test_redis_changes_roles() {
   own_folder /var/lib/redis redis
   printf '%s\n' 'dir /var/lib/redis' 'protected-mode no' 'repl-diskless-sync-delay 0' >"$R/redis.conf"
   changes_roles redis "ocf = { agent = 'heartbeat:redis', parameters.config = '$R/redis.conf' }"
+}
+
+database_test_redis_script_of_the_guide_stamps_only_its_primary() {
+  local score
+  role() { on n1 sh "$R/redis-role" "$1"; }
+  sed -n '/^#!.bin.sh/,/^esac/p' "$HERE/../../docs/guides/promoted-roles.md" >"$R/redis-role"
+  own_folder /var/lib/redis redis
+  power n1 on
+  on n1 redis-server --daemonize yes --dir /var/lib/redis --busy-reply-threshold 1
+  await says '^0$' role score
+  role promote
+  for _ in {1..20}; do score=$(role score); done
+  ((score > 0 && score >> 30 <= EPOCHSECONDS + 1))
+  on n1 redis-cli config set maxmemory 1
+  role demote
+  (($(role score) >> 30 > score >> 30))
+  role health
+  on n1 redis-cli eval 'while true do end' 0 &
+  await says BUSY on n1 redis-cli ping
+  not on n1 timeout 2 sh "$R/redis-role" health
 }
 
 mariadb() { on "$1" mysql --no-defaults -S /run/mysqld/mysqld.sock -e "$2"; }
@@ -141,7 +186,7 @@ mariadb_follows() {
 }
 mariadb_write() { mariadb "$1" "create table if not exists test.numbers (n int); insert into test.numbers values ($2)"; }
 mariadb_has() { says "^$2$" mariadb "$1" 'select count(*) from test.numbers'; }
-test_mariadb_changes_roles() {
+database_test_mariadb_changes_roles() {
   local node
   own_folder /var/lib/mysql mysql
   own_folder /var/log/mysql mysql
@@ -158,7 +203,7 @@ test_mariadb_changes_roles() {
 }
 
 # shellcheck source=/dev/null
-test_postgres_keeps_confirmed_rows() {
+database_test_postgres_keeps_confirmed_rows() {
   export EXAMPLE=$HERE/../examples/postgres
   for file in "$EXAMPLE"/{database,steps,quorate}.sh; do source "$file"; done
   # A lost node may have begun the timelines up to the recorded one, so no promotion must use them.
@@ -180,11 +225,10 @@ slow_test_postgres_that_has_diverged_confirms_only_rows_that_it_has() {
   local old new other
   export EXAMPLE=$HERE/../examples/postgres AWAIT_SECONDS=180
   for file in "$EXAMPLE"/{database,quorate}.sh; do source "$file"; done
-  promoted() { q -o json recovery | jq -er '.recovery.replicas[] | select(.promoted).node_name'; }
   prepare_machines
   set_up
   await promoted_on pg .
-  old=$(promoted)
+  old=$(promoted_node)
   await sql "$old" 'create table if not exists t (i int); insert into t values (0)'
   on "$old" nft 'table ip lag { chain o { type filter hook output priority 0; tcp sport 5432 drop; }; }'
   sql "$old" 'set synchronous_commit = local; insert into t select generate_series(1, 50000)'
@@ -193,7 +237,7 @@ slow_test_postgres_that_has_diverged_confirms_only_rows_that_it_has() {
   lose "$old"
   AT=$(others "$old" | sed -n 1p) && export AT
   REPLICAS=2 await promoted_on pg "n[^${old#n}]"
-  new=$(promoted) && other=$(others "$old" | grep -v "$new")
+  new=$(promoted_node) && other=$(others "$old" | grep -v "$new")
   await sql "$new" 'insert into t values (0)'
 
   # The former primary starts while there is no primary, and becomes the only replica.
@@ -208,4 +252,29 @@ slow_test_postgres_that_has_diverged_confirms_only_rows_that_it_has() {
   await sql "$other" 'insert into t values (-1)'
   says '^t$' sql "$other" 'select flush_lsn <= sent_lsn from pg_stat_replication'
   await says '^-1.0$' sql "$old" 'select min(i), max(i) from t'
+}
+
+# shellcheck source=/dev/null
+slow_test_postgres_that_was_promoted_by_hand_wins_no_election() {
+  local old stale other
+  export EXAMPLE=$HERE/../examples/postgres AWAIT_SECONDS=180
+  for file in "$EXAMPLE"/{database,quorate}.sh; do source "$file"; done
+  prepare_machines
+  set_up
+  await promoted_on pg .
+  old=$(promoted_node) && stale=$(others "$old" | sed -n 1p) && other=$(others "$old" | sed -n 2p)
+  await sql "$old" 'create table if not exists t (i int); insert into t values (0)'
+  await says '^0$' sql "$stale" 'select max(i) from t'
+  on "$stale" nft 'table ip lag { chain i { type filter hook input priority 0; tcp sport 5432 drop; }; }'
+  await sql "$old" 'insert into t values (1)'
+  sql "$stale" 'select pg_promote(false)'
+  lose "$old"
+  on "$stale" nft delete table ip lag
+  await grep -q 'promoted by hand' "$R/$stale.log"
+
+  cable "$old" up
+  power "$old" on
+  AT=$other await promoted_on pg "$old|$other"
+  await says '^1$' sql "$stale" 'select max(i) from t'
+  await is_settled
 }
