@@ -28,7 +28,12 @@ impl Primary {
     /// Returns whether a demoted replica that must stop runs on, so that its successor can catch up with it.
     pub(super) fn is_handing_over(&self, unit: &UnitReport, node: &NodeName, ending: &Units) -> bool {
         let role = self.service_of(&unit.slot).and_then(|service| self.catalog.services.get(&service.role()?.name));
-        let Some(role) = role.filter(|_| self.former_holders(&unit.slot.service).contains(node)) else { return false };
+        let is_demoted = |role: &&Arc<Service>| {
+            unit.state == UnitState::Ready
+                && self.may_have_last_write(&unit.slot.service, node)
+                && !self.promoted_nodes(&role.name).contains(node)
+        };
+        let Some(role) = role.filter(is_demoted) else { return false };
         of_service(&self.placement.units, &role.name).any(|(slot, at)| {
             let is_first_attempt = self.unit(slot, at).is_none_or(|unit| !unit.late && unit.state != UnitState::Ready);
             // With fencing, the duties of the services beside the role outlast them for a moment.

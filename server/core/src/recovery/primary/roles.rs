@@ -114,11 +114,19 @@ impl Primary {
         &holders.cloned().collect::<BTreeSet<_>>() - &self.promoted_nodes(&replicas.role())
     }
 
+    /// Returns whether a replica was promoted last. Its member forgets that in a transition, so the record counts too.
+    pub(super) fn may_have_last_write(&self, replicas: &ServiceName, node: &NodeName) -> bool {
+        let is_recorded = || self.recorded_holder(&replicas.role()).as_ref() == Some(node);
+        self.replica(replicas, node).is_some_and(|state| state.was_promoted || is_recorded())
+    }
+
     /// Returns the nodes whose replicas take part in elections. One that must stop takes part only to hand over its role.
     pub(super) fn active_nodes(&self, replicas: &ServiceName) -> BTreeSet<NodeName> {
         let is_active = |(unit, node): &(&UnitReport, &NodeName)| {
             let is_ending = self.roles.ending.contains(&(unit.slot.clone(), (*node).clone()));
-            !unit.in_maintenance && self.replica(replicas, node).is_some_and(|state| state.was_promoted || !is_ending)
+            !unit.in_maintenance
+                && self.replica(replicas, node).is_some()
+                && (!is_ending || self.may_have_last_write(replicas, node))
         };
         self.units_in(replicas, &[UnitState::Ready]).filter(is_active).map(|(_, node)| node.clone()).collect()
     }

@@ -527,7 +527,10 @@ fn switchover_keeps_its_target_through_a_restart_of_the_last_holder() {
         let mut cluster = Cluster::with_role();
         let request = Switchover { service: name("db"), from: None, to: Some(node(target)), is_forced: false };
         cluster.direct(Directive::SwitchOver(request)).unwrap();
+        cluster.hangs.insert((node("n1"), "db".into()));
         crash(&mut cluster);
+        cluster.run_with_scores([9, score, score], 3);
+        cluster.mark_ready(&node("n1"), &cluster.replica_on("n1").unwrap());
         cluster.run_with_scores([9, score, score], 30);
         assert_eq!(cluster.take_promotions(), [winner]);
     }

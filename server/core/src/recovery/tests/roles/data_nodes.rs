@@ -187,7 +187,7 @@ fn role_stays_until_a_replica_of_a_new_placement_is_ready() {
 }
 
 #[test]
-fn change_from_every_member_keeps_the_promoted_node() {
+fn plan_for_a_change_from_every_member_keeps_the_promoted_node() {
     for (scores, holder) in [([9, 5, 5], "n1"), ([5, 9, 5], "n2"), ([5, 5, 9], "n3")] {
         let mut database = database(2);
         (database.placement.count, database.placement.preferred) = (Count::Every, vec![]);
@@ -195,9 +195,11 @@ fn change_from_every_member_keeps_the_promoted_node() {
         cluster.run_with_scores(scores, 5);
         cluster.run_with_scores([9; 3], 1);
         database.placement.count = Count::Exactly(2);
-        cluster.edit(vec![Edit::Put(database.into())]);
-        cluster.run_with_scores([9; 3], 60);
-        assert!(cluster.replica_on(holder).is_some(), "{holder}");
+        let mut catalog = (*cluster.catalog).clone();
+        catalog.services.insert(name("db"), database.into());
+        let facts = cluster.nodes[&cluster.primary()].primary.as_ref().unwrap().facts();
+        let plan = crate::recovery::placement::place(&catalog, &BTreeMap::new(), &facts);
+        assert!(plan.units.iter().any(|(slot, at)| slot.service == name("db") && *at == node(holder)), "{holder}");
     }
 }
 

@@ -352,6 +352,7 @@ fn p4_known_sequences_lose_no_write() {
     use Step::*;
     let sequences = [
         vec![Wait(1), Stop, Scale(1)],
+        vec![Wait(5), Drain(0), Transition],
         vec![
             Lag(1),
             Synchronize,
