@@ -78,6 +78,42 @@ END
   KIND=stateful await has_roles n2 n1 n3
 }
 
+test_score_knows_the_role_and_pre_start_gives_its_own_reason() {
+  install /dev/stdin "$R/ocf/resource.d/lab/Talkative" <<'END'
+#!/bin/sh
+[ "$1" != monitor ] || echo "${OCF_EXIT_REASON_PREFIX:-ocf-exit-reason:}a remark" >&2
+exec /usr/lib/ocf/resource.d/pacemaker/Stateful "$1"
+END
+  start_cluster
+  apply <<<"[services.db]
+    ocf.agent = 'lab:Talkative'
+    placement.instances = 3
+    promoted = { preferred = ['n1'], score = ['sh', '-c', 'echo 1\$QUORATE_HAS_ROLE'], pre_start = ['test', '!', '-e', '/run/broken'] }"
+  await says 'n1 11, n2 1, n3 1$' q service why db
+  q service switchover db --to n2
+  await says 'n1 1, n2 11, n3 1$' q service why db
+  on n3 sh -c 'touch /run/broken'
+  q service restart db --node n3
+  await says 'exited with 1: pre_start failed' q service why db
+}
+
+test_replica_restarts_after_a_late_promotion() {
+  start_cluster
+  apply <<<"[services.db]
+    command = ['sh', '-c', 'rm -f /run/hang; exec sleep infinity']
+    placement.instances = 3
+    [services.db.promoted]
+    promote = ['sh', '-c', 'while [ -e /run/hang ]; do sleep 1; done']
+    demote = ['true']
+    score = ['echo', '1']
+    preferred = ['n1']
+    promote_timeout = '5s'"
+  on n2 sh -c 'touch /run/hang'
+  q service switchover db --to n2
+  await on n2 sh -c 'test ! -e /run/hang'
+  await promoted_on db .
+}
+
 test_role_fails_over_although_the_resource_agent_hangs() {
   install /dev/stdin "$R/ocf/resource.d/lab/Hanging" <<'END'
 #!/bin/sh
@@ -167,12 +203,13 @@ database_test_redis_script_of_the_guide_stamps_only_its_primary() {
   power n1 on
   on n1 redis-server --daemonize yes --dir /var/lib/redis --busy-reply-threshold 1
   await says '^0$' role score
+  export QUORATE_HAS_ROLE=1
   role promote
   for _ in {1..20}; do score=$(role score); done
-  ((score > 0 && score >> 30 <= EPOCHSECONDS + 1))
+  ((score > 0 && score >> 31 <= EPOCHSECONDS + 1))
   on n1 redis-cli config set maxmemory 1
   role demote
-  (($(role score) >> 30 > score >> 30))
+  (($(role score) >> 31 > score >> 31))
   role health
   on n1 redis-cli eval 'while true do end' 0 &
   await says BUSY on n1 redis-cli ping
@@ -277,4 +314,28 @@ slow_test_postgres_that_was_promoted_by_hand_wins_no_election() {
   AT=$other await promoted_on pg "$old|$other"
   await says '^1$' sql "$stale" 'select max(i) from t'
   await is_settled
+}
+
+# shellcheck source=/dev/null
+slow_test_postgres_on_another_port_reports_a_replica_that_has_missed_too_much() {
+  local old stale
+  export EXAMPLE=$HERE/../examples/postgres AWAIT_SECONDS=180
+  for file in "$EXAMPLE"/{database,quorate}.sh; do source "$file"; done
+  prepare_machines
+  create_database
+  sed -i 's/host=/port=5433 &/; $a port = 5433\nwal_keep_size = 0' "$R"/n?.disk/var/lib/postgresql/node.conf
+  start_cluster
+  services | sed 's/pgdata =/pgport = "5433", &/; /^health/s/\[/&"env", "PGPORT=5433", /' | apply
+  export PGPORT=5433
+  old=$(promoted_node) && stale=$(others "$old" | sed -n 1p)
+  q drain "$stale" --reason test --wait=90s
+  for _ in 1 2 3; do await sql "$old" 'select pg_current_xact_id(), pg_switch_wal(); checkpoint'; done
+  q undrain "$stale"
+  await says 'exited with 3' q service why pg
+
+  q drain "$stale" --reason test --wait=90s
+  rm -r "$R/$stale.disk$DATA"
+  as_postgres "$BIN/pg_basebackup" -N -c fast -h "$old" -D "$R/$stale.disk$DATA"
+  q undrain "$stale"
+  await says '^2$' sql "$old" "select count(*) from pg_stat_replication where sync_state = 'quorum'"
 }

@@ -232,7 +232,10 @@ impl Unit {
                 self.report(ProcessEventKind::WrongRole(role)).await;
             }
             Event::RoleKilled => {
-                self.report_unhealthy("it was killed, since its demotion failed or was late".into()).await
+                self.report_unhealthy(
+                    "it was killed, since its demotion failed, or a change of its role was late".into(),
+                )
+                .await
             }
             Event::Unhealthy { silent } => {
                 self.report_unhealthy(format!("its watchdog was silent for {}", humantime::format_duration(silent)))

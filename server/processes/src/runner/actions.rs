@@ -30,6 +30,8 @@ use crate::{
     wire::{self, MAX_LINE_BYTES},
 };
 
+/// The variable that is set for all actions from a promotion to its demotion.
+const ROLE_VARIABLE: &str = "QUORATE_HAS_ROLE";
 /// Maximum number of bytes that are read of a score.
 const MAX_OUTPUT_BYTES: u64 = 256;
 /// Shortest pause before a monitor command: after a step of a promotion, and after the last one if a daemon exits.
@@ -41,6 +43,8 @@ pub(super) struct Actions {
     queue: VecDeque<Client>,
     running: Option<Running>,
     role: ExpectedRole,
+    /// Whether a promotion was killed. Its request may still take effect, so no demotion counts.
+    has_aborted_promotion: bool,
     /// The end of the last monitor command.
     monitored_at: Option<Moment>,
 }
@@ -125,6 +129,7 @@ impl Machine {
     pub(super) fn advance_actions(&mut self, now: Moment) {
         let is_void = |running: &mut Running| running.deadline <= now || !running.client.is_connected();
         if let Some(running) = self.actions.running.take_if(is_void) {
+            self.actions.has_aborted_promotion |= running.client.request.action == Action::Promote;
             self.abort_action(running, "it took too long");
         }
         self.actions.queue.retain(Client::is_connected);
@@ -193,6 +198,9 @@ impl Machine {
         log.take_reasons();
         let mut launch = self.launch.clone();
         launch.program.environment.variables.extend(request.variables.clone());
+        if matches!(request.action, Action::Promote | Action::Demote) || self.actions.role == ExpectedRole::Promoted {
+            launch.program.environment.variables.insert(ROLE_VARIABLE.to_owned(), "1".to_owned());
+        }
         let pid = self.spawner.spawn(&launch, &command.argv, (stdout, stderr)).map_err(|error| error.to_string())?;
         self.children.watch();
         Ok((pid, Moment::now().after(command.timeout), output))
@@ -210,6 +218,9 @@ impl Machine {
             (Action::CheckRole, Exit::Code(code @ (0 | 1))) => {
                 self.check_role(if code == 0 { FoundRole::Promoted } else { FoundRole::Unpromoted });
                 Ok(String::new())
+            }
+            (Action::Demote, _) if self.actions.has_aborted_promotion => {
+                Err("its unfinished promotion may still take effect".to_owned())
             }
             (_, Exit::Code(0)) => Ok(String::from_utf8_lossy(&text).into_owned()),
             _ => Err(self.exit_reasons().last.unwrap_or_else(|| format!("it {exit}"))),

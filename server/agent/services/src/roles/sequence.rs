@@ -30,6 +30,19 @@ enum Status {
     Unknown,
 }
 
+impl Status {
+    const fn of(code: Option<u8>) -> Self {
+        match code {
+            Some(SUCCESS | 190) => Self::Unpromoted,
+            Some(NOT_RUNNING) => Self::Stopped,
+            Some(8 | 191) => Self::Promoted,
+            Some(9) => Self::FailedPromoted,
+            Some(_) => Self::Failed,
+            None => Self::Unknown,
+        }
+    }
+}
+
 /// One instance of a resource agent.
 struct Resource {
     plan: SequencePlan,
@@ -74,7 +87,10 @@ fn run() -> Result<u8, String> {
 impl Resource {
     /// Starts the resource unpromoted. One that runs already is stopped first: its processes could not be killed in time.
     async fn start(&self) -> Result<u8, String> {
-        let status = self.monitor().await;
+        // The first reason counts for a failed start, so the actions before it must not print one.
+        let without_reason =
+            || BTreeMap::from([("OCF_EXIT_REASON_PREFIX".to_owned(), "before the start: ".to_owned())]);
+        let status = Status::of(self.call("monitor", without_reason()).await);
         if matches!(status, Status::Unpromoted | Status::Promoted)
             && let code @ FAILURE.. = self.stop_running(status).await
         {
@@ -90,7 +106,7 @@ impl Resource {
         if status == Status::Failed {
             let me = || [self.node.as_str()].into();
             self.notify("stop", &NodeLists { active: me(), stop: me(), start: me(), ..NodeLists::default() }).await;
-            self.call("stop", BTreeMap::new()).await;
+            self.call("stop", without_reason()).await;
         }
         let promoted = env::var(PROMOTED_VARIABLE).unwrap_or_default();
         let (promoted, start) = (promoted.split_whitespace().collect(), [self.node.as_str()].into());
@@ -174,14 +190,7 @@ impl Resource {
     }
 
     async fn monitor_within(&self, limit: Duration) -> Status {
-        match self.call_within("monitor", BTreeMap::new(), limit).await {
-            Some(SUCCESS | 190) => Status::Unpromoted,
-            Some(NOT_RUNNING) => Status::Stopped,
-            Some(8 | 191) => Status::Promoted,
-            Some(9) => Status::FailedPromoted,
-            Some(_) => Status::Failed,
-            None => Status::Unknown,
-        }
+        Status::of(self.call_within("monitor", BTreeMap::new(), limit).await)
     }
 
     /// Sends the notification before an operation on this node.

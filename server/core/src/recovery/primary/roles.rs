@@ -48,8 +48,8 @@ pub(super) struct Roles {
     pub(super) handover_records: BTreeMap<ServiceName, Option<HandoverRecord>>,
     /// The roles whose best replica starts again despite a change, with its node.
     pub(super) suspensions: BTreeMap<ServiceName, NodeName>,
-    /// The roles that have moved for their followers, each with the time before which it does not do so again.
-    pub(super) pauses: BTreeMap<Slot, Instant>,
+    /// The roles that have moved for their followers, each with the target and the end of its pause.
+    pub(super) pauses: BTreeMap<Slot, (NodeName, Instant)>,
     /// The promoted nodes of each role, and the time until which its dependents wait for notifications.
     pub(super) promotions: BTreeMap<ServiceName, (BTreeSet<NodeName>, Instant)>,
     /// The roles whose dependents wait for notifications.

@@ -18,7 +18,8 @@ use crate::{
     wire::UnitState,
 };
 
-/// Time between two switchovers of a role for its followers. Each one interrupts the writes.
+/// Pause after a switchover for followers that has missed its target, or whose followers fail there too. Each one
+/// interrupts the writes.
 const FOLLOWER_PAUSE: Duration = Duration::from_secs(60);
 /// Number of replicas, the best first, that are considered for such a switchover.
 const MAX_TARGETS: usize = 3;
@@ -242,16 +243,21 @@ impl Primary {
         replicas: &ServiceName,
         rules: RoleRules,
     ) {
-        self.roles.pauses.retain(|_, until| *until > now);
-        self.roles.pauses.clone().into_values().for_each(|until| self.roles.check_at(until));
+        self.roles.pauses.retain(|_, (_, until)| *until > now);
+        self.roles.pauses.clone().into_values().for_each(|(_, until)| self.roles.check_at(until));
         let Some(facts) = &self.placement_facts else { return };
         let is_stranded = |facts: &PlacementFacts, units: &Units, name: &ServiceName, node: &NodeName| {
             facts.failed.contains_key(&(name.clone(), node.clone()))
                 || of_service(units, name).all(|(_, at)| at != node)
         };
-        let is_free = |slot: &Slot| !self.roles.pauses.contains_key(slot) && !self.roles.switchovers.contains_key(slot);
+        let is_free = |slot: &Slot, node: &NodeName| {
+            let has_failure =
+                || facts.failed.keys().any(|(name, at)| at == node && self.catalog.is_same_or_later_member(name, role));
+            self.roles.pauses.get(slot).is_none_or(|(target, _)| target == node && !has_failure())
+                && !self.roles.switchovers.contains_key(slot)
+        };
         let holders = of_service(&self.placement.units, role).filter(|(slot, node)| self.is_ready(slot, node));
-        let found = holders.filter(|(slot, _)| slot.index == 0 && is_free(slot)).find_map(|(slot, node)| {
+        let found = holders.filter(|(slot, node)| slot.index == 0 && is_free(slot, node)).find_map(|(slot, node)| {
             let members = self.order.iter().filter(|service| {
                 service.is_single()
                     && self.catalog.is_wanted(&service.name)
@@ -272,7 +278,7 @@ impl Primary {
             Some((slot.clone(), to))
         });
         if let Some((slot, to)) = found {
-            self.roles.pauses.insert(slot.clone(), now + FOLLOWER_PAUSE);
+            self.roles.pauses.insert(slot.clone(), (to.clone(), now + FOLLOWER_PAUSE));
             self.begin_switchover(slot, to, SwitchoverCause::Follower);
             self.roles.check_at(now);
         }

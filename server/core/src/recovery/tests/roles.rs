@@ -535,3 +535,15 @@ fn switchover_keeps_its_target_through_a_restart_of_the_last_holder() {
         assert_eq!(cluster.take_promotions(), [winner]);
     }
 }
+
+#[test]
+fn u6_role_follows_its_address_at_once_unless_the_last_attempt_has_failed() {
+    let mut cluster = Cluster::with_role();
+    for (host, scores, winner) in [("n2", [9; 3], "n2"), ("n3", [9; 3], "n3"), ("n1", [5, 5, 9], "n3")] {
+        let mut vip = address();
+        (vip.placement.preferred, vip.placement.only_preferred) = (vec![node(host)], true);
+        cluster.edit(vec![Edit::UpdateInPlace(vip.into())]);
+        cluster.run_with_scores(scores, 20);
+        assert_eq!(cluster.take_promotions(), [winner]);
+    }
+}
