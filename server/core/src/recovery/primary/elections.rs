@@ -74,7 +74,7 @@ impl Primary {
     }
 
     /// Returns whether an unpromoted replica has more data than the candidate, and no operator has accepted that.
-    fn is_behind(&self, election: &RunningElection) -> bool {
+    pub(super) fn is_behind(&self, election: &RunningElection) -> bool {
         let Some((replicas, rules)) = self.service_of(&election.slot).and_then(|role| role.as_role()) else {
             return false;
         };

@@ -85,6 +85,15 @@ impl Primary {
         simulated.roles.assumes_replicas = scenario.catalog.is_some();
         simulated.members.retain(|node, _| !scenario.gone.contains(node));
         simulated.placement.units.retain(|(_, node)| !scenario.gone.contains(node));
+        if !scenario.gone.is_empty() {
+            // Drained replicas do not count for a later failover.
+            let drained = self.reported_units().filter(|(_, node)| scenario.drained.contains(*node));
+            simulated.roles.ending.extend(drained.map(|(unit, node)| (unit.slot.clone(), node.clone())));
+        }
+        simulated.update_placement();
+        for (role, replicas, rules) in self.all_roles() {
+            simulated.follow_stranded_members(self.started_at, &role.name, replicas, rules);
+        }
         simulated.update_placement();
         let current = place(&self.catalog, &self.levels, &PlacementFacts { immobile: BTreeMap::new(), ..self.facts() });
         let mut changes = placement_diff(

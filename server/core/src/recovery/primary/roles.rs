@@ -215,7 +215,14 @@ impl Primary {
         }
         // The order to promote may be on its way, so a won election counts as the role.
         // So does an incomplete one: its scores arrive one by one, and the newest would always seem the best.
-        let is_kept = |election: &&RunningElection| election.order.is_won || !self.is_complete(replicas, election);
+        // While all replicas lag behind one that stops, a new candidate would only begin the time to catch up again.
+        let is_far_ahead =
+            |node: &NodeName| !all.contains_key(node) && all.keys().all(|other| score(other) < score(node));
+        let is_kept = |election: &&RunningElection| {
+            election.order.is_won
+                || !self.is_complete(replicas, election)
+                || !election.is_overdue && active.iter().any(is_far_ahead) && self.is_behind(election)
+        };
         let election = self.roles.elections.get(replicas).filter(is_kept);
         let live = self.units_in(role, &[UnitState::Starting, UnitState::Ready]).map(|(_, node)| node);
         for node in live.chain(election.map(|election| &election.order.candidate)) {

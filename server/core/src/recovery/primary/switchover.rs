@@ -173,7 +173,13 @@ impl Primary {
                 Err(reason) => drop(first_error.get_or_insert(reason)),
             }
         }
-        Err(refusal(first_error.unwrap_or_else(|| "no other instance is ready".into())))
+        let is_maintained = self.units_in(replicas, &[UnitState::Ready]).any(|(unit, _)| unit.in_maintenance);
+        let reason = if is_maintained {
+            "the other instances are in maintenance, or not ready"
+        } else {
+            "no other instance is ready"
+        };
+        Err(refusal(first_error.unwrap_or_else(|| reason.into())))
     }
 
     /// Returns the nodes of the unpromoted replicas, the highest score first.

@@ -6,7 +6,7 @@ mod sequences;
 use super::*;
 use crate::{
     database::attributes::{Attribute, AttributeKey},
-    recovery::{ObservedRole, Switchover, instance_path},
+    recovery::{ForecastScenario, ObservedRole, Switchover, instance_path},
     types::service::{Promotion, RoleRules},
 };
 
@@ -546,4 +546,34 @@ fn u6_role_follows_its_address_at_once_unless_the_last_attempt_has_failed() {
         cluster.run_with_scores(scores, 20);
         assert_eq!(cluster.take_promotions(), [winner]);
     }
+}
+
+#[test]
+fn replicas_that_overtake_each_other_get_no_more_time_to_catch_up() {
+    let mut cluster = Cluster::with_role();
+    drain(&mut cluster);
+    for second in 0..7 {
+        cluster.run_with_scores([99, 10 + 2 * second + second % 2 * 2, 11 + 2 * second], 1);
+    }
+    assert_eq!(cluster.take_promotions(), ["n1"]);
+}
+
+#[test]
+fn u9_forecast_knows_min_ready_and_the_switchover_for_a_follower() {
+    let (mut database, mut vip) = (database(3), address());
+    let Promotion::Replicas(role) = &mut database.promotion else { unreachable!() };
+    Arc::make_mut(role).promotion = Promotion::Role(RoleRules { min_ready: 2, has_score_command: true });
+    let mut cluster = Cluster::new(&NODES, vec![database, address()]);
+    cluster.run_with_scores([9, 5, 6], 5);
+    let successor = |scenario: ForecastScenario| {
+        let changes = cluster.nodes[&cluster.primary()].forecast(&scenario).unwrap();
+        changes.into_iter().find(|change| change.slot.service.is_role()).unwrap().to
+    };
+    let failure = || ForecastScenario { gone: [node("n1")].into(), ..<_>::default() };
+    assert_eq!(successor(failure()), Some(node("n3")));
+    assert_eq!(successor(ForecastScenario { drained: [node("n2")].into(), ..failure() }), None);
+    (vip.placement.preferred, vip.placement.only_preferred) = (vec![node("n2")], true);
+    let mut catalog = (*cluster.catalog).clone();
+    catalog.services.insert(name("vip"), vip.into());
+    assert_eq!(successor(ForecastScenario { catalog: Some(catalog), ..<_>::default() }), Some(node("n2")));
 }
