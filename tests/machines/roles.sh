@@ -207,6 +207,9 @@ database_test_redis_script_of_the_guide_stamps_only_its_primary() {
   role promote
   for _ in {1..20}; do score=$(role score); done
   ((score > 0 && score >> 31 <= EPOCHSECONDS + 1))
+  on n1 redis-cli rename quorate:time saved
+  (($(QUORATE_HAS_ROLE='' role score) >= score))
+  on n1 redis-cli rename saved quorate:time
   on n1 redis-cli config set maxmemory 1
   role demote
   (($(role score) >> 31 > score >> 31))

@@ -17,7 +17,7 @@ use crate::{
     recovery::placement::{PlacementFacts, of_service},
     types::{
         NodeName, ServiceName, Slot,
-        service::{Count, Service},
+        service::{Count, RoleRules, Service},
     },
 };
 
@@ -88,18 +88,36 @@ impl Primary {
         is_behind.then(|| "catches up, and does not count for promoted.min_ready yet".into())
     }
 
-    fn has_caught_up(&self, service: &Service, node: &NodeName) -> bool {
-        let Some((replicas, rules)) = service.role().and_then(|role| role.as_role()) else { return false };
-        let score = |node: &NodeName| self.score(replicas, rules, node);
-        // An older score may lack writes that a replica confirmed before it left.
+    /// Returns the score of the promoted replica, unless it may lack writes that a replica confirmed before it left.
+    fn recent_holder_score(&self, replicas: &ServiceName, rules: RoleRules) -> Option<i64> {
         let is_recent = |holder: &&NodeName| {
             !rules.has_score_command
                 || self.replica(replicas, holder).is_some_and(|state| state.score_peers == self.active_nodes(replicas))
         };
         let holders = self.promoted_nodes(&replicas.role());
-        let holder = holders.iter().filter(is_recent).filter_map(score).min();
-        holders.contains(node)
-            || holder.is_some_and(|target| score(node) >= Some(if rules.has_score_command { target } else { 0 }))
+        holders.iter().filter(is_recent).filter_map(|node| self.score(replicas, rules, node)).min()
+    }
+
+    /// Keeps the first such score for the present replicas. Under writes, none of them may ever reach the latest one.
+    pub(super) fn update_catch_up_targets(&mut self) {
+        let targets = self.all_roles().filter_map(|(_, replicas, rules)| {
+            let (latest, peers) = (self.recent_holder_score(replicas, rules)?, self.active_nodes(replicas));
+            let is_stable = self.members.keys().filter(|node| self.replica(replicas, node).is_some()).eq(&peers);
+            let known = self.roles.catch_up_targets.get(replicas).filter(|(known, _)| is_stable && *known == peers);
+            Some((replicas.clone(), (peers, known.map_or(latest, |(_, first)| latest.min(*first)))))
+        });
+        self.roles.catch_up_targets = targets.collect();
+    }
+
+    fn has_caught_up(&self, service: &Service, node: &NodeName) -> bool {
+        let Some((replicas, rules)) = service.role().and_then(|role| role.as_role()) else { return false };
+        let target = self
+            .roles
+            .catch_up_targets
+            .get(replicas)
+            .map(|(_, score)| if rules.has_score_command { *score } else { 0 });
+        self.promoted_nodes(&replicas.role()).contains(node)
+            || target.is_some() && self.score(replicas, rules, node) >= target
     }
 
     pub(super) fn is_selected(&self, Service { placement, .. }: &Service, node: &NodeName) -> bool {

@@ -76,7 +76,10 @@ impl Primary {
             let (replicas, at) = (&unit.slot.service, (unit.slot.clone(), node.clone()));
             if ending.contains(&at) {
                 let mut ready = primary.units_in(replicas, &[UnitState::Ready]);
-                ready.any(|(other, at)| !ending.contains(&(other.slot.clone(), at.clone())))
+                let is_drained =
+                    primary.catalog.drained.contains_key(node) && primary.may_have_last_write(replicas, node);
+                (ready.any(|(other, at)| !ending.contains(&(other.slot.clone(), at.clone())))
+                    || is_drained && primary.has_successor(replicas, node))
                     && !primary.is_handing_over(unit, node, ending)
             } else {
                 // A change that has halted for other replicas keeps this one running, but would leave it demoted.

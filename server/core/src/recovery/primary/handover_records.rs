@@ -111,9 +111,15 @@ impl Primary {
         due.map(|(_, node)| node).chain(self.retained_node(role)).collect()
     }
 
+    /// Returns whether a replica that stays can take over from the one on a node. A drain also waits for one that is down.
+    pub(super) fn has_successor(&self, replicas: &ServiceName, node: &NodeName) -> bool {
+        let (active, is_drained) = (self.active_nodes(replicas), self.catalog.drained.contains_key(node));
+        of_service(&self.placement.units, replicas)
+            .any(|(_, other)| other != node && (is_drained || active.contains(other)))
+    }
+
     fn planned_kind(&self, role: &ServiceName, replicas: &ServiceName, node: &NodeName) -> HandoverKind {
-        let (active, mut placed) = (self.active_nodes(replicas), of_service(&self.placement.units, replicas));
-        if placed.any(|(_, other)| other != node && active.contains(other)) || self.retained_node(role).is_some() {
+        if self.has_successor(replicas, node) || self.retained_node(role).is_some() {
             HandoverKind::CatchUp
         } else if self.catalog.drained.contains_key(node) {
             HandoverKind::Drain

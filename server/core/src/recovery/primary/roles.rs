@@ -42,6 +42,8 @@ pub(super) struct Roles {
     pub(super) switchovers: BTreeMap<Slot, RunningSwitchover>,
     /// The last promoted node of each role, with its last score.
     pub(super) last_holders: BTreeMap<ServiceName, (NodeName, i64)>,
+    /// For each service of replicas: its active nodes, and the score with which one of them has caught up.
+    pub(super) catch_up_targets: BTreeMap<ServiceName, (BTreeSet<NodeName>, i64)>,
     /// The failed handover of each role.
     pub(super) failed_handovers: BTreeMap<ServiceName, FailedHandover>,
     /// The record of each role. Its attribute may be on its way.

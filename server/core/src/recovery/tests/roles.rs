@@ -577,3 +577,20 @@ fn u9_forecast_knows_min_ready_and_the_switchover_for_a_follower() {
     catalog.services.insert(name("vip"), vip.into());
     assert_eq!(successor(ForecastScenario { catalog: Some(catalog), ..<_>::default() }), Some(node("n2")));
 }
+
+#[test]
+fn drain_waits_for_successors_that_restart() {
+    let mut cluster = Cluster::with_role();
+    drain(&mut cluster);
+    for host in ["n2", "n3"] {
+        cluster.hangs.insert((node(host), "db".into()));
+        cluster.end_process(&node(host), &cluster.replica_on(host).unwrap(), "killed");
+    }
+    cluster.run_with_scores([9, 9, 5], 4);
+    assert_eq!(cluster.take_promotions(), ["n1"]);
+    for host in ["n2", "n3"] {
+        cluster.mark_ready(&node(host), &cluster.replica_on(host).unwrap());
+    }
+    cluster.run_with_scores([9, 9, 5], 20);
+    assert_eq!((cluster.take_promotions(), cluster.replica_on("n1")), (vec!["n2".into()], None));
+}

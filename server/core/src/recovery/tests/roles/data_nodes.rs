@@ -219,3 +219,15 @@ fn record_of_every_member_forgets_replaced_nodes_when_the_others_have_caught_up(
     cluster.run_with_scores([9, 9, 9], 5);
     assert_eq!(cluster.data_nodes(), NODES);
 }
+
+#[test]
+fn moved_replica_catches_up_with_a_steady_lag() {
+    let mut cluster = Cluster::new(&NODES, vec![database(2)]);
+    cluster.run_with_scores([0, 5, 9], 5);
+    cluster.direct(Directive::Move(cluster.replica_on("n2").unwrap(), node("n1"))).unwrap();
+    for (score, is_behind) in [(5, true), (7, true), (9, false)] {
+        cluster.run_with_scores([score, 5, score + 4], 2);
+        let record = cluster.catalog.attributes.value(&AttributeKey::data_nodes(&name("db"))).unwrap();
+        assert_eq!(record.contains("n1=catching-up"), is_behind, "{score}");
+    }
+}
