@@ -336,6 +336,10 @@ slow_test_postgres_on_another_port_reports_a_replica_that_has_missed_too_much() 
   q undrain "$stale"
   await says 'exited with 3' q service why pg
 
+  printf '%s\n' '#!/bin/sh' 'echo pg_rewind: need to copy 1 MB; exit 1' | install /dev/stdin "$R/pg_rewind"
+  on "$stale" mount --bind "$R/pg_rewind" "$BIN/pg_rewind"
+  await says 'a rewind was interrupted' q service why pg
+
   q drain "$stale" --reason test --wait=90s
   rm -r "$R/$stale.disk$DATA"
   as_postgres "$BIN/pg_basebackup" -N -c fast -h "$old" -D "$R/$stale.disk$DATA"
