@@ -346,3 +346,23 @@ slow_test_postgres_on_another_port_reports_a_replica_that_has_missed_too_much() 
   q undrain "$stale"
   await says '^2$' sql "$old" "select count(*) from pg_stat_replication where sync_state = 'quorum'"
 }
+
+# shellcheck source=/dev/null
+slow_test_postgres_with_a_replication_user_archives_each_timeline() {
+  local number
+  export EXAMPLE=$HERE/../examples/postgres AWAIT_SECONDS=180
+  for file in "$EXAMPLE"/{database,quorate}.sh; do source "$file"; done
+  prepare_machines
+  create_database
+  as_postgres "$BIN/postgres" --single -D "$R/n1.disk$DATA" -c synchronous_commit=local <<<'create user repl replication'
+  install -d -o postgres "$R/archive"
+  sed -i "s/host=/user=repl &/; \$a archive_mode = on\narchive_command = 'test ! -e $R/archive/%f && cp %p $R/archive'" \
+    "$R"/n?.disk/var/lib/postgresql/node.conf
+  start_cluster
+  await q attribute set timeline-pg '3 n9'
+  echo 'of a lost node' >"$R/archive/00000003.history"
+  define_services
+  await sql n1 'create table if not exists t (i int); insert into t values (0)'
+  for number in 2 4 5; do await test -e "$R/archive/0000000$number.history"; done
+  await test -e "$R/archive/$(sql n1 'select pg_walfile_name(pg_switch_wal())')"
+}
