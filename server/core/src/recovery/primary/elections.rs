@@ -137,6 +137,9 @@ impl Primary {
     }
 
     fn update_election(&mut self, now: Instant, role: &ServiceName, replicas: &ServiceName) {
+        if self.roles.elections.get(replicas).is_some_and(|election| election.order.is_won) {
+            return;
+        }
         let (known, active) = (self.roles.elections.remove(replicas), self.active_nodes(replicas));
         let is_candidate = |(slot, node): &&(Slot, NodeName)| {
             self.unit(slot, node).is_some_and(|unit| unit.token.is_some() && !unit.state.is_live())
@@ -167,6 +170,13 @@ impl Primary {
         self.roles
             .elections
             .insert(replicas.clone(), RunningElection { order, slot, active, catch_up_end, is_overdue: false });
+    }
+
+    /// Returns the roles whose promotion may have begun on a node without a report. They must not be withdrawn: the
+    /// replica may have accepted writes. Without the permission to start, the node soon reports either outcome.
+    pub(super) fn elected_roles<'a>(&'a self, node: &'a NodeName) -> impl Iterator<Item = &'a Slot> {
+        let won = self.roles.elections.values().filter(|election| election.order.is_won);
+        won.filter(move |election| election.order.candidate == *node).map(|election| &election.slot)
     }
 
     fn is_announced(&self, replicas: &ServiceName, promoted: &BTreeSet<NodeName>) -> bool {

@@ -220,6 +220,7 @@ impl Primary {
         let is_defined = self.catalog.services.contains_key(&unit.slot.service);
         let dependent_level = plan.dependent_levels.get(&unit.slot.service).copied().max(plan.barrier);
         plan.pins.contains(&(&unit.slot.service, node))
+            || self.elected_roles(node).any(|role| role.service == unit.slot.service.role())
             || self.is_handing_over(unit, node, &plan.units)
             || Some(unit.level) < if is_defined { dependent_level } else { plan.max_level }
     }
@@ -271,7 +272,10 @@ impl Primary {
                 });
             }
         }
-        for (slot, _) in self.placement.units.iter().filter(|(_, at)| at == node) {
+        let placed: BTreeSet<_> =
+            self.placement.units.iter().filter(|(_, at)| at == node).map(|(slot, _)| slot).collect();
+        let elected: BTreeSet<_> = self.elected_roles(node).collect();
+        for &slot in placed.union(&elected) {
             // A stopping instance starts again after it has ended, but only with the same definition.
             let will_restart = |unit: &UnitReport| unit.state == UnitState::Stopping && self.is_current(unit);
             let live = member.units.get(slot).is_some_and(|unit| unit.state.is_live() && !will_restart(unit));
@@ -284,10 +288,11 @@ impl Primary {
             let has_failures = member.units.get(slot).is_some_and(|unit| unit.tries > 0 && self.is_current(unit));
             let is_maintained = self.catalog.is_maintained(&slot.service, node);
             let start = !awaits_dependent_stop
+                && placed.contains(slot)
                 && !is_maintained
                 && self.may_start(service, slot, node, &plan.units)
                 && !is_restarted(slot);
-            if start || has_failures {
+            if start || has_failures || elected.contains(slot) {
                 let (level, (_, (version, generation))) = (self.level_of(&slot.service), self.admission_key(service));
                 units.push(UnitOrder {
                     slot: slot.clone(),

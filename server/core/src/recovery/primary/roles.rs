@@ -194,7 +194,7 @@ impl Primary {
         let mut live = self.units_in(replicas, &[UnitState::Starting, UnitState::Ready, UnitState::Stopping]);
         let outdated = live.find(|(unit, node)| unit.version != 0 && self.replica(replicas, node).is_none());
         let best = self.awaited_node(role, replicas).or_else(|| self.retained_node(role).cloned());
-        let unreached = self.unreached_node(role);
+        let unreached = self.unreached_node(role).or_else(|| self.best_maintained_node(replicas, rules));
         let mut all = BTreeMap::new();
         let is_staying = |(unit, node): &(&UnitReport, &NodeName)| {
             active.contains(*node) && !self.roles.ending.contains(&(unit.slot.clone(), (*node).clone()))
@@ -232,6 +232,16 @@ impl Primary {
             all.insert(node.clone(), negative.map_or(Eligibility::Promoted, Eligibility::Barred));
         }
         all
+    }
+
+    /// Returns the best replica in maintenance, unless the last holder has all data. It takes no part in elections, but
+    /// would lose its data to a winner with less.
+    fn best_maintained_node(&self, replicas: &ServiceName, rules: RoleRules) -> Option<NodeName> {
+        let maintained = self.units_in(replicas, &[UnitState::Ready]).filter(|(unit, _)| unit.in_maintenance);
+        let (_, best) = maintained.max_by_key(|(_, node)| self.score(replicas, rules, node))?;
+        let is_vacant = self.promoted_nodes(&replicas.role()).is_empty();
+        (rules.has_score_command && is_vacant && self.former_holders(replicas).iter().all(|node| node == best))
+            .then(|| best.clone())
     }
 
     /// Returns the status of all running replicas.

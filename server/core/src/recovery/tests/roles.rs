@@ -594,3 +594,40 @@ fn drain_waits_for_successors_that_restart() {
     cluster.run_with_scores([9, 9, 5], 20);
     assert_eq!((cluster.take_promotions(), cluster.replica_on("n1")), (vec!["n2".into()], None));
 }
+
+#[test]
+fn p4_failover_waits_for_a_better_replica_in_maintenance() {
+    for (score, winners) in [(5, [&[][..], &["n3"]]), (9, [&["n2"], &[]])] {
+        let mut cluster = Cluster::with_role();
+        cluster.edit(vec![Edit::Maintain(Scope::Node(node("n3")), Some(String::new()))]);
+        cluster.run_with_scores([9, score, 9], 2);
+        crash(&mut cluster);
+        cluster.run_with_scores([0, score, 9], 20);
+        assert_eq!(cluster.take_promotions(), winners[0]);
+        cluster.edit(vec![Edit::Maintain(Scope::Node(node("n3")), None)]);
+        cluster.run_with_scores([0, score, 9], 20);
+        assert_eq!(cluster.take_promotions(), winners[1]);
+    }
+}
+
+#[test]
+fn p4_promotion_outlasts_a_change_before_its_report() {
+    let maintain = |scope| Edit::Maintain(scope, Some(String::new()));
+    let drain = Edit::Drain(node("n2"), Some(String::new()));
+    for edit in [maintain(Scope::Cluster), maintain(Scope::Node(node("n2"))), drain] {
+        let mut cluster = Cluster::with_role();
+        cluster.run_with_scores([9; 3], 1);
+        let request = Switchover { service: name("db"), from: None, to: Some(node("n2")), is_forced: false };
+        cluster.direct(Directive::SwitchOver(request)).unwrap();
+        for host in ["n2", "n1", "n3"] {
+            cluster.report_fact(&node(host), &cluster.replica_on(host).unwrap(), ProcessEventKind::Notified);
+            cluster.muted.insert(node("n2"));
+        }
+        assert_eq!(cluster.take_promotions(), ["n2"]);
+        cluster.edit(vec![edit]);
+        cluster.muted.clear();
+        cluster.run_with_scores([9, 12, 9], 20);
+        assert!(cluster.take_promotions().iter().all(|host| host == "n2"));
+        assert!(cluster.running.keys().any(|(at, slot)| slot.service.is_role() && *at == node("n2")));
+    }
+}
