@@ -194,7 +194,8 @@ impl Primary {
         let mut live = self.units_in(replicas, &[UnitState::Starting, UnitState::Ready, UnitState::Stopping]);
         let outdated = live.find(|(unit, node)| unit.version != 0 && self.replica(replicas, node).is_none());
         let best = self.awaited_node(role, replicas).or_else(|| self.retained_node(role).cloned());
-        let unreached = self.unreached_node(role).or_else(|| self.best_maintained_node(replicas, rules));
+        let unreached = self.unreached_node(role).map(|node| (score(&node), node));
+        let unreached = unreached.or_else(|| self.best_maintained_node(replicas, rules));
         let mut all = BTreeMap::new();
         let is_staying = |(unit, node): &(&UnitReport, &NodeName)| {
             active.contains(*node) && !self.roles.ending.contains(&(unit.slot.clone(), (*node).clone()))
@@ -207,7 +208,7 @@ impl Primary {
                 _ if let Some(best) = best.clone().filter(|best| best != node && !is_forced(node)) => {
                     Eligibility::Barred(Obstacle::Lag(best))
                 }
-                own if let Some(best) = unreached.clone().filter(|best| own < score(best) && !is_forced(node)) => {
+                own if let Some((_, best)) = unreached.clone().filter(|(best, _)| own < *best && !is_forced(node)) => {
                     Eligibility::Barred(Obstacle::Lag(best))
                 }
                 Some(score) if has_enough || is_forced(node) => Eligibility::Score(score),
@@ -235,13 +236,14 @@ impl Primary {
     }
 
     /// Returns the best replica in maintenance, unless the last holder has all data. It takes no part in elections, but
-    /// would lose its data to a winner with less.
-    fn best_maintained_node(&self, replicas: &ServiceName, rules: RoleRules) -> Option<NodeName> {
+    /// would lose its data to a winner with less. Its score is not read, so it may have reached that of the last holder.
+    fn best_maintained_node(&self, replicas: &ServiceName, rules: RoleRules) -> Option<(Option<i64>, NodeName)> {
         let maintained = self.units_in(replicas, &[UnitState::Ready]).filter(|(unit, _)| unit.in_maintenance);
         let (_, best) = maintained.max_by_key(|(_, node)| self.score(replicas, rules, node))?;
+        let last = self.roles.last_holders.get(&replicas.role()).map(|(_, score)| *score);
         let is_vacant = self.promoted_nodes(&replicas.role()).is_empty();
         (rules.has_score_command && is_vacant && self.former_holders(replicas).iter().all(|node| node == best))
-            .then(|| best.clone())
+            .then(|| (self.score(replicas, rules, best).max(last), best.clone()))
     }
 
     /// Returns the status of all running replicas.

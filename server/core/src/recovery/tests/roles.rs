@@ -600,9 +600,9 @@ fn p4_failover_waits_for_a_better_replica_in_maintenance() {
     for (score, winners) in [(5, [&[][..], &["n3"]]), (9, [&["n2"], &[]])] {
         let mut cluster = Cluster::with_role();
         cluster.edit(vec![Edit::Maintain(Scope::Node(node("n3")), Some(String::new()))]);
-        cluster.run_with_scores([9, score, 9], 2);
+        cluster.run_with_scores([9, score, 5], 2);
         crash(&mut cluster);
-        cluster.run_with_scores([0, score, 9], 20);
+        cluster.run_with_scores([0, score, 5], 20);
         assert_eq!(cluster.take_promotions(), winners[0]);
         cluster.edit(vec![Edit::Maintain(Scope::Node(node("n3")), None)]);
         cluster.run_with_scores([0, score, 9], 20);
