@@ -158,7 +158,7 @@ impl Primary {
         if let Some(mut election) = known.filter(|_| is_known) {
             catch_up_end = election.catch_up_end;
             let is_complete = election.active == active && self.is_complete(replicas, &election);
-            election.order.is_won |= is_complete && (now >= catch_up_end || !self.is_behind(&election));
+            election.order.is_won = is_complete && (now >= catch_up_end || !self.is_behind(&election));
             if election.order.is_won || election.active == active && !is_complete {
                 self.roles.elections.insert(replicas.clone(), election);
                 return;

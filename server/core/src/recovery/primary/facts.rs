@@ -109,12 +109,12 @@ impl Primary {
         self.add_site_facts(&mut facts);
         self.add_role_facts(&mut facts);
         // Nothing is started in maintenance, so decisions about instances that do not run there are dropped.
-        let is_live_or_finished = |(slot, node): &(Slot, NodeName)| {
+        let may_have_started = |(slot, node): &(Slot, NodeName)| {
             self.is_live_on(slot, node)
                 || self.catalog.is_finished(slot, node)
                 || self.elected_roles(node).any(|role| role == slot)
         };
-        facts.running.retain(|unit| !self.catalog.is_maintained(&unit.0.service, &unit.1) || is_live_or_finished(unit));
+        facts.running.retain(|unit| !self.catalog.is_maintained(&unit.0.service, &unit.1) || may_have_started(unit));
         facts
     }
 }

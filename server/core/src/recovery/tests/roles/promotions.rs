@@ -1,0 +1,139 @@
+//! Tests promotions, switchovers and their forecasts.
+
+use super::*;
+
+#[test]
+fn p6_corrected_replica_follows_again() {
+    let mut cluster = Cluster::with_role();
+    let slot = cluster.replica_on("n2").unwrap();
+    cluster.report_fact(&node("n2"), &slot, ProcessEventKind::WrongRole(ObservedRole::Promoted));
+    assert_eq!(cluster.take_log(), ["n2: demote", "n2: follow"]);
+}
+
+#[test]
+fn p2_second_promotion_on_one_node_has_a_higher_token() {
+    let mut cluster = Cluster::with_role();
+    let path = instance_path(&Slot { service: name("db").role(), index: 0 }).unwrap();
+    let (slot, first) = (cluster.replica_on("n1").unwrap(), cluster.tokens[&path]);
+    cluster.report_fact(&node("n1"), &slot, ProcessEventKind::WrongRole(ObservedRole::Unpromoted));
+    cluster.run_with_scores([9, 5, 5], 5);
+    assert_eq!(cluster.take_promotions(), ["n1"]);
+    assert!(cluster.tokens[&path] > first);
+}
+
+#[test]
+fn p1_switchover_is_refused_while_a_replica_fails_to_stop() {
+    let mut cluster = Cluster::with_role();
+    let slot = cluster.replica_on("n3").unwrap();
+    cluster.slow_stops.insert("db".into());
+    cluster.report_fact(&node("n3"), &slot, ProcessEventKind::Unhealthy("demote failed".into()));
+    cluster.run_with_scores([9, 9, 9], 60);
+    let request = Switchover { service: name("db"), from: None, to: Some(node("n2")), is_forced: false };
+    let error = cluster.direct(Directive::SwitchOver(request)).unwrap_err();
+    assert!(matches!(error, DirectiveError::RoleObstacle(text) if text.contains("n3 fails to stop")));
+}
+
+#[test]
+fn second_holder_follows_only_after_its_demotion() {
+    let mut database = database(3);
+    let Promotion::Replicas(role) = &mut database.promotion else { panic!("it has a role") };
+    Arc::make_mut(role).placement.count = Count::Exactly(2);
+    let mut cluster = Cluster::new(&NODES, vec![database]);
+    cluster.run_with_scores([9, 9, 5], 5);
+    cluster.take_log();
+    cluster.slow_stops.insert("db:promoted".into());
+    drain(&mut cluster);
+    cluster.run_with_scores([9, 9, 9], 2);
+    assert!(cluster.log.iter().any(|line| line.starts_with("n1: stop db:promoted")), "{:?}", cluster.log);
+    assert!(!cluster.log.contains(&"n1: follow".into()), "{:?}", cluster.log);
+}
+
+#[test]
+fn p4_last_holder_wins_a_tie_after_a_power_failure() {
+    for (scores, holder) in [([9, 5, 5], "n1"), ([5, 9, 5], "n2")] {
+        let mut cluster = Cluster::new(&NODES, vec![database(3)]);
+        cluster.run_with_scores(scores, 5);
+        power_failure(&mut cluster);
+        cluster.run_with_scores([5, 5, 5], 5);
+        assert_eq!(cluster.take_promotions(), [holder; 2]);
+    }
+}
+
+#[test]
+fn switchover_needs_force_while_the_holder_has_no_score() {
+    let mut cluster = Cluster::with_role();
+    cluster.run_with_scores([FAILS, 9, 9], 1);
+    for is_forced in [false, true] {
+        let request = Switchover { service: name("db"), from: None, to: None, is_forced };
+        assert_eq!(cluster.direct(Directive::SwitchOver(request)).is_ok(), is_forced);
+    }
+}
+
+#[test]
+fn switchover_keeps_its_target_through_a_restart_of_the_last_holder() {
+    for (target, score, winner) in [("n2", 9, "n2"), ("n3", 9, "n3"), ("n2", 5, "n1")] {
+        let mut cluster = Cluster::with_role();
+        let request = Switchover { service: name("db"), from: None, to: Some(node(target)), is_forced: false };
+        cluster.direct(Directive::SwitchOver(request)).unwrap();
+        cluster.hangs.insert((node("n1"), "db".into()));
+        crash(&mut cluster);
+        cluster.run_with_scores([9, score, score], 3);
+        cluster.mark_ready(&node("n1"), &cluster.replica_on("n1").unwrap());
+        cluster.run_with_scores([9, score, score], 30);
+        assert_eq!(cluster.take_promotions(), [winner]);
+    }
+}
+
+#[test]
+fn u6_role_follows_its_address_at_once_unless_the_last_attempt_has_failed() {
+    let mut cluster = Cluster::with_role();
+    for (host, scores, winner) in [("n2", [9; 3], "n2"), ("n3", [9; 3], "n3"), ("n1", [5, 5, 9], "n3")] {
+        let mut vip = address();
+        (vip.placement.preferred, vip.placement.only_preferred) = (vec![node(host)], true);
+        cluster.edit(vec![Edit::UpdateInPlace(vip.into())]);
+        cluster.run_with_scores(scores, 20);
+        assert_eq!(cluster.take_promotions(), [winner]);
+    }
+}
+
+#[test]
+fn u9_forecast_knows_min_ready_and_the_switchover_for_a_follower() {
+    let (mut database, mut vip) = (database(3), address());
+    let Promotion::Replicas(role) = &mut database.promotion else { unreachable!() };
+    Arc::make_mut(role).promotion = Promotion::Role(RoleRules { min_ready: 2, has_score_command: true });
+    let mut cluster = Cluster::new(&NODES, vec![database, address()]);
+    cluster.run_with_scores([9, 5, 6], 5);
+    let successor = |scenario: ForecastScenario| {
+        let changes = cluster.nodes[&cluster.primary()].forecast(&scenario).unwrap();
+        changes.into_iter().find(|change| change.slot.service.is_role()).unwrap().to
+    };
+    let failure = || ForecastScenario { gone: [node("n1")].into(), ..<_>::default() };
+    assert_eq!(successor(failure()), Some(node("n3")));
+    assert_eq!(successor(ForecastScenario { drained: [node("n2")].into(), ..failure() }), None);
+    (vip.placement.preferred, vip.placement.only_preferred) = (vec![node("n2")], true);
+    let mut catalog = (*cluster.catalog).clone();
+    catalog.services.insert(name("vip"), vip.into());
+    assert_eq!(successor(ForecastScenario { catalog: Some(catalog), ..<_>::default() }), Some(node("n2")));
+}
+
+#[test]
+fn p4_promotion_outlasts_a_change_before_its_report() {
+    let maintain = |scope| Edit::Maintain(scope, Some(String::new()));
+    let drain = Edit::Drain(node("n2"), Some(String::new()));
+    for edit in [maintain(Scope::Cluster), maintain(Scope::Node(node("n2"))), drain] {
+        let mut cluster = Cluster::with_role();
+        cluster.run_with_scores([9; 3], 1);
+        let request = Switchover { service: name("db"), from: None, to: Some(node("n2")), is_forced: false };
+        cluster.direct(Directive::SwitchOver(request)).unwrap();
+        for host in ["n2", "n1", "n3"] {
+            cluster.report_fact(&node(host), &cluster.replica_on(host).unwrap(), ProcessEventKind::Notified);
+            cluster.muted.insert(node("n2"));
+        }
+        assert_eq!(cluster.take_promotions(), ["n2"]);
+        cluster.edit(vec![edit]);
+        cluster.muted.clear();
+        cluster.run_with_scores([9, 12, 9], 20);
+        assert!(cluster.take_promotions().iter().all(|host| host == "n2"));
+        assert!(cluster.running.keys().any(|(at, slot)| slot.service.is_role() && *at == node("n2")));
+    }
+}
