@@ -4,13 +4,15 @@ use std::{
     fs::{self, OpenOptions},
     io::{self, Write as _},
     os::unix::fs::OpenOptionsExt as _,
-    path::Path,
+    path::{Path, PathBuf},
 };
 
 /// Name of the file that reserves the space.
 const RESERVE_FILE: &str = "reserve";
 /// Size of that file in bytes: enough for all writes from one start of a service to the next.
 const RESERVE_BYTES: usize = 16 * 1024;
+/// Number of spare files in a folder that has them. One run takes up to four.
+const SPARE_FILES: usize = 32;
 
 /// Writes a file that only its owner may read. A reader in the same boot finds the old or the new content. On a full
 /// disk, uses the folder's reserved space.
@@ -19,6 +21,7 @@ const RESERVE_BYTES: usize = 16 * 1024;
 /// File system errors.
 pub fn write_atomically(path: &Path, content: &[u8]) -> io::Result<()> {
     match try_write(path, content) {
+        Err(error) if is_full(&error) && write_through_spare_file(path, content).is_ok() => Ok(()),
         Err(error) if is_full(&error) && fs::remove_file(path.with_file_name(RESERVE_FILE)).is_ok() => {
             try_write(path, content)
         }
@@ -35,10 +38,38 @@ pub(crate) fn reserve_space(folder: &Path) {
     }
 }
 
-fn try_write(path: &Path, content: &[u8]) -> io::Result<()> {
+/// Creates a folder with spare files for several runs. Unlike the space of the reserve, theirs is never free, so a
+/// program that keeps the disk full cannot take it.
+///
+/// # Errors
+/// File system errors.
+pub fn create_spare_files(folder: &Path) -> io::Result<()> {
+    fs::create_dir_all(folder.join("spare"))?;
+    spare_files(folder).filter(|spare| !spare.exists()).try_for_each(|spare| try_write(&spare, &[0; RESERVE_BYTES]))
+}
+
+fn spare_files(folder: &Path) -> impl Iterator<Item = PathBuf> {
+    (0..SPARE_FILES).map(move |number| folder.join(format!("spare/{number}")))
+}
+
+fn write_through_spare_file(path: &Path, content: &[u8]) -> io::Result<()> {
+    let new = temporary_path(path);
+    let mut spares = path.parent().into_iter().flat_map(spare_files);
+    spares.find(|spare| fs::rename(spare, &new).is_ok()).ok_or(io::ErrorKind::StorageFull)?;
+    let mut file = OpenOptions::new().write(true).open(&new)?;
+    file.write_all(content)?;
+    file.set_len(content.len() as u64)?;
+    fs::rename(&new, path)
+}
+
+fn temporary_path(path: &Path) -> PathBuf {
     let mut name = path.file_name().unwrap_or_default().to_owned();
     name.push(".new");
-    let new = path.with_file_name(name);
+    path.with_file_name(name)
+}
+
+fn try_write(path: &Path, content: &[u8]) -> io::Result<()> {
+    let new = temporary_path(path);
     let mut file = OpenOptions::new().create(true).write(true).truncate(true).mode(0o600).open(&new)?;
     let result = file.write_all(content).and_then(|()| fs::rename(&new, path));
     if result.is_err() {

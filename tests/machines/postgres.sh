@@ -1,0 +1,138 @@
+# shellcheck shell=bash
+# The scripts and settings of tests/examples/postgres.
+
+# load_example FILE...: loads the functions for the database, and those of these files.
+# shellcheck source=/dev/null
+load_example() {
+  local file
+  export EXAMPLE=$HERE/../examples/postgres AWAIT_SECONDS=180
+  for file in database "$@"; do source "$EXAMPLE/$file.sh"; done
+}
+
+database_test_postgres_keeps_confirmed_rows() {
+  load_example steps quorate
+  # A lost node may have begun the timelines up to the recorded one, so no promotion must use them.
+  # shellcheck disable=SC2329 # run_steps calls it
+  end_switchover() { await q attribute set timeline-pg '20 n9'; }
+  run_steps switchover power_failure
+  (($(awk '$1 == "direct" { last = $3 } END { print "0x" last }' "$R/writes") > 20))
+}
+
+slow_test_postgres_returns_after_fencing() {
+  load_example steps fencing
+  run_steps lost_machine
+}
+
+slow_test_postgres_that_has_diverged_confirms_only_rows_that_it_has() {
+  local old new other
+  load_example quorate
+  prepare_machines
+  set_up
+  await promoted_on pg .
+  old=$(promoted_node)
+  await sql "$old" 'create table if not exists t (i int); insert into t values (0)'
+  on "$old" nft 'table ip lag { chain o { type filter hook output priority 0; tcp sport 5432 drop; }; }'
+  sql "$old" 'set synchronous_commit = local; insert into t select generate_series(1, 50000)'
+  cable "$old" down
+  on "$old" nft delete table ip lag
+  lose "$old"
+  AT=$(others "$old" | sed -n 1p) && export AT
+  REPLICAS=2 await promoted_on pg "n[^${old#n}]"
+  new=$(promoted_node) && other=$(others "$old" | grep -v "$new")
+  await sql "$new" 'insert into t values (0)'
+
+  # The former primary starts while there is no primary, and becomes the only replica.
+  q service stop pg --wait=90s
+  cable "$old" up
+  power "$old" on
+  await has_members 3
+  await q drain "$new" --reason test
+  q service start pg
+  await is '[.recovery.replicas[] | select(.score)] | length == 2' recovery
+  await q service switchover pg --to "$other" --force
+  await sql "$other" 'insert into t values (-1)'
+  says '^t$' sql "$other" 'select flush_lsn <= sent_lsn from pg_stat_replication'
+  await says '^-1.0$' sql "$old" 'select min(i), max(i) from t'
+}
+
+slow_test_postgres_that_was_promoted_by_hand_wins_no_election() {
+  local old stale other
+  load_example quorate
+  prepare_machines
+  set_up
+  await promoted_on pg .
+  old=$(promoted_node) && stale=$(others "$old" | sed -n 1p) && other=$(others "$old" | sed -n 2p)
+  await sql "$old" 'create table if not exists t (i int); insert into t values (0)'
+  await says '^0$' sql "$stale" 'select max(i) from t'
+  on "$stale" nft 'table ip lag { chain i { type filter hook input priority 0; tcp sport 5432 drop; }; }'
+  await sql "$old" 'insert into t values (1)'
+  sql "$stale" 'select pg_promote(false)'
+  lose "$old"
+  on "$stale" nft delete table ip lag
+  await grep -q 'promoted by hand' "$R/$stale.log"
+
+  cable "$old" up
+  power "$old" on
+  AT=$other await promoted_on pg "$old|$other"
+  await says '^1$' sql "$stale" 'select max(i) from t'
+  await is_settled
+}
+
+slow_test_postgres_on_another_port_reports_a_replica_that_has_missed_too_much() {
+  local old stale
+  load_example quorate
+  prepare_machines
+  create_database
+  sed -Ei 's|host=(n.),(n.) (.*) (.*) |postgresql://\1:5433,\2:5433?\3\&\4\&|; $a port = 5433\nwal_keep_size = 0' "$R"/n?.disk/var/lib/postgresql/node.conf
+  start_cluster
+  services | sed 's/pgdata =/pgport = "5433", &/; /^health/s/\[/&"env", "PGPORT=5433", /' | apply
+  export PGPORT=5433
+  old=$(promoted_node) && stale=$(others "$old" | sed -n 1p)
+  q drain "$stale" --reason test --wait=90s
+  for _ in 1 2 3; do await sql "$old" 'select pg_current_xact_id(), pg_switch_wal(); checkpoint'; done
+  q undrain "$stale"
+  await says 'exited with 3' q service why pg
+
+  printf '%s\n' '#!/bin/sh' 'echo pg_rewind: need to copy 1 MB; exit 1' | install /dev/stdin "$R/pg_rewind"
+  on "$stale" mount --bind "$R/pg_rewind" "$BIN/pg_rewind"
+  await says 'a rewind was interrupted' q service why pg
+
+  q drain "$stale" --reason test --wait=90s
+  rm -r "$R/$stale.disk$DATA"
+  as_postgres "$BIN/pg_basebackup" -N -c fast -h "$old" -D "$R/$stale.disk$DATA"
+  q undrain "$stale"
+  await says '^2$' sql "$old" "select count(*) from pg_stat_replication where sync_state = 'quorum'"
+}
+
+slow_test_postgres_with_a_replication_user_archives_each_timeline() {
+  local number
+  load_example quorate
+  prepare_machines
+  create_database
+  as_postgres "$BIN/postgres" --single -D "$R/n1.disk$DATA" -c synchronous_commit=local <<<'create user repl replication'
+  install -d -o postgres "$R/archive"
+  sed -i "s/host=/user=repl &/; \$a archive_mode = on\narchive_command = 'test ! -e $R/archive/%f && cp %p $R/archive'" \
+    "$R"/n?.disk/var/lib/postgresql/node.conf
+  start_cluster
+  await q attribute set timeline-pg '3 n9'
+  echo 'of a lost node' >"$R/archive/00000003.history"
+  define_services
+  await sql n1 'create table if not exists t (i int); insert into t values (0)'
+  for number in 2 4 5; do await test -e "$R/archive/0000000$number.history"; done
+  await test -e "$R/archive/$(sql n1 'select pg_walfile_name(pg_switch_wal())')"
+}
+
+slow_test_postgres_with_a_full_disk_gives_up_its_role() {
+  local node old
+  load_example quorate
+  prepare_machines
+  for node in n1 n2 n3; do mount -t tmpfs -o size=300m,uid="$(id -u postgres)" none "$R/$node.disk/var/lib/postgresql"; done
+  set_up
+  await is_settled
+  old=$(promoted_node)
+  await sql "$old" 'create table if not exists t (i int); insert into t values (1)'
+  not cp /dev/zero "$R/$old.disk/var/lib/postgresql/other"
+  await is "any(.recovery.replicas[]; .promoted and .node_name != \"$old\")" recovery
+  await sql "$(promoted_node)" 'insert into t select generate_series(2, 1000)'
+  says '^1$' sql "$(promoted_node)" 'select min(i) from t'
+}
