@@ -178,6 +178,37 @@ test_replica_is_promoted_although_the_disk_of_its_agent_stays_full() {
   done
 }
 
+test_role_ends_although_its_files_are_removed() {
+  start_cluster
+  apply <<<"[services.db]
+    $(daemon db)
+    placement.instances = 3
+    promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'], preferred = ['n1'] }"
+  await rm -r "$R/n1/services"
+  await says 'were removed' q history
+  await q service switchover db --to n2
+  await promoted_on db n2
+}
+
+test_two_primaries_become_one_only_by_their_scores() {
+  database() {
+    echo "[services.db]
+      $(daemon db)
+      placement.instances = 3
+      promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'cat $R/\$QUORATE_NODE.score'], count = $1, min_ready = 3 }"
+  }
+  start_cluster
+  echo 3 >"$R/n1.score" && echo 2 >"$R/n2.score" && echo 1 >"$R/n3.score"
+  database 2 | apply
+  exits 5 'promoted already' q service switchover db --from n1 --to n2
+  echo 4 >"$R/n2.score"
+  database 1 | says 'the most data' q service apply - --yes
+  q service stop db --wait=90s
+  database 1 | q service apply - --yes
+  q service start db
+  await promoted_on db n2
+}
+
 test_move_waits_for_its_own_replica_and_growth_is_reported() {
   local instance
   database() {
@@ -233,27 +264,4 @@ database_test_redis_script_of_the_guide_stamps_only_its_primary() {
   on n1 redis-cli eval 'while true do end' 0 &
   await says BUSY on n1 redis-cli ping
   not on n1 timeout 2 sh "$R/redis-role" health
-}
-
-mariadb() { on "$1" mysql --no-defaults -S /run/mysqld/mysqld.sock -e "$2"; }
-mariadb_is_primary() { says '^0$' mariadb "$1" 'select @@read_only'; }
-mariadb_follows() {
-  says '^1$' mariadb "$1" 'select @@read_only' && says "Waiting for master to send event\s$2\s" mariadb "$1" 'show slave status'
-}
-mariadb_write() { mariadb "$1" "create table if not exists test.numbers (n int); insert into test.numbers values ($2)"; }
-mariadb_has() { says "^$2$" mariadb "$1" 'select count(*) from test.numbers'; }
-database_test_mariadb_changes_roles() {
-  local node
-  own_folder /var/lib/mysql mysql
-  own_folder /var/log/mysql mysql
-  printf '%s\n' '[mysqld]' innodb_log_file_size=8M >"$R/small.cnf"
-  printf '%s\n' 'flush privileges;' "grant all on *.* to repl@"{"'%'",localhost}" identified by 'secret';" >"$R/users.sql"
-  mariadb-install-db --defaults-file="$R/small.cnf" --user=mysql --datadir="$R/mysql" --skip-name-resolve \
-    --extra-file="$R/users.sql" >>"$R/trace"
-  for node in n1 n2 n3; do
-    cp -a "$R/mysql/." "$R/$node.disk/var/lib/mysql"
-    printf '%s\n' "server_id=${node#n}" log_bin read_only skip_name_resolve | cat "$R/small.cnf" - >"$R/$node.disk/var/lib/mysql/node.cnf"
-  done
-  changes_roles mariadb "ocf.agent = 'heartbeat:mysql'
-    ocf.parameters = { config = '/var/lib/mysql/node.cnf', replication_user = 'repl', replication_passwd = 'secret' }"
 }

@@ -50,6 +50,12 @@ pub async fn run_action(folder: &Path, action: Action, variables: BTreeMap<Strin
     }
 }
 
+/// Returns whether the socket for actions is missing from a folder. The instance must restart to get a new one.
+#[must_use]
+pub fn lacks_action_socket(folder: &Path) -> bool {
+    Folder::new(folder).action_socket().try_exists().is_ok_and(|exists| !exists)
+}
+
 async fn exchange(folder: &Folder, request: &ActionRequest) -> io::Result<ActionResult> {
     let mut stream = UnixStream::connect(folder.action_socket()).await?;
     stream.write_all(&wire::encode(request)?).await?;
@@ -58,13 +64,21 @@ async fn exchange(folder: &Folder, request: &ActionRequest) -> io::Result<Action
     if line.is_empty() { Err(io::ErrorKind::UnexpectedEof.into()) } else { wire::decode(&line) }
 }
 
-/// Kills the processes of the instance in a folder, without the help of its runner. The runner stays.
+/// Kills the processes of the instance in a folder, without the help of its runner. The runner stays, unless its socket is lost.
 ///
 /// # Errors
 /// The reason why a process may be left.
 pub async fn kill_processes(folder: &Path) -> Result<(), String> {
     let folder = Folder::new(folder);
-    let Some(record) = folder.run_record().map_err(|error| error.to_string())? else { return Ok(()) };
+    let record = match folder.run_record() {
+        Ok(Some(record)) => record,
+        _ if let Some(record) = folder.find_runner() => record,
+        other => return other.map(drop).map_err(|error| error.to_string()),
+    };
+    if record.has_runner() && lacks_action_socket(folder.path()) {
+        // Only the end of the instance can confirm the demotion.
+        let _ = record.runner.signal(Signal::TERM);
+    }
     let deadline = Instant::now() + KILL_TIMEOUT;
     for _ in 0..MAX_KILL_ROUNDS {
         let found = match record.has_runner() {

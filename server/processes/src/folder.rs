@@ -126,10 +126,15 @@ impl Folder {
             Ok(Some(record)) => {
                 record.is_of_this_boot() && !matches!(self.end_record(), Ok(Some(end)) if end.run == record.run)
             }
-            Ok(None) => std::path::absolute(&self.0)
-                .is_ok_and(|own| own.parent().into_iter().flat_map(find_runners).any(|(path, _)| path == own)),
+            Ok(None) => self.find_runner().is_some(),
             Err(_) => true,
         }
+    }
+
+    /// Searches the process table for the runner of this folder.
+    pub(crate) fn find_runner(&self) -> Option<RunRecord> {
+        let own = std::path::absolute(&self.0).ok()?;
+        find_runners(own.parent()?).into_iter().find_map(|(path, record)| (path == own).then_some(record))
     }
 
     /// Returns whether an operator has confirmed the end of the instance.

@@ -75,7 +75,7 @@ pub(super) fn is_file_system(agent: &v1::OcfAgent) -> bool {
 
 /// Returns whether a resource agent is known to give the highest score to a replica that lacks data.
 pub(super) fn has_unreliable_score(agent: &v1::OcfAgent) -> bool {
-    matches!(name(&agent.agent), Ok((_, "mysql" | "pgsqlms" | "redis")))
+    matches!(name(&agent.agent), Ok((_, "pgsqlms" | "redis")))
 }
 
 /// Returns whether a text can name a parameter.

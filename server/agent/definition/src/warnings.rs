@@ -45,11 +45,16 @@ pub fn warnings(from: &v1::Service) -> Vec<String> {
     ];
     let unused = keys.into_iter().filter(|(is_unused, ..)| *is_unused);
     let unused = unused.map(|(_, key, condition)| format!("{key} has no effect {condition}"));
-    unused.chain(missing_score(from)).map(|text| format!("service {}: {text}", from.name)).collect()
+    unused.chain(data_loss(from)).map(|text| format!("service {}: {text}", from.name)).collect()
 }
 
-fn missing_score(from: &v1::Service) -> Option<String> {
+fn data_loss(from: &v1::Service) -> Option<String> {
     let Some(Kind::Ocf(agent)) = &from.kind else { return None };
-    (from.promoted.as_ref()?.score.is_empty() && ocf::has_unreliable_score(agent))
+    let promoted = from.promoted.as_ref()?;
+    if matches!(ocf::name(&agent.agent), Ok((_, "mysql"))) {
+        let advice = "use the commands for MariaDB in the guide to promoted roles";
+        return Some(format!("{} makes a replica skip the writes that it lacks at a promotion: {advice}", agent.agent));
+    }
+    (promoted.score.is_empty() && ocf::has_unreliable_score(agent))
         .then(|| format!("{} can promote a replica that lacks writes: set promoted.score", agent.agent))
 }

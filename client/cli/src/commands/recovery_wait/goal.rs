@@ -225,7 +225,8 @@ impl<'a> RecoveryGoal<'a> {
         }
         let is_new = |entry: &&v1::ServiceInstance| entry.token.is_some_and(|new| !self.former_tokens.contains(&new));
         let (winner, name) = (&promotions(recovery, role).find(is_new)?.node_name, without_role(role));
-        Some(escape(&format!("{winner} was promoted instead of {node}; see `quorate service show {name}`")))
+        (winner != node)
+            .then(|| escape(&format!("{winner} was promoted instead of {node}; see `quorate service show {name}`")))
     }
 
     /// Describes the outcome of a move, if recovery is complete and the instance is not on its target.

@@ -238,6 +238,16 @@ pub(super) fn loss_timeout_warning(_: &Catalog, after: &Catalog, service: &Servi
     })
 }
 
+/// Returns an error if a running service with scores gets fewer promoted instances. Nobody would compare their data.
+pub(super) fn lower_role_count_error(before: &Catalog, service: &Service) -> Option<String> {
+    let (name, role) = (&service.name, service.role()?);
+    let counts = (before.services.get(name)?.role()?.placement.count, role.placement.count);
+    let is_lower = matches!(counts, (Count::Exactly(old), Count::Exactly(new)) if new < old);
+    (is_lower && before.is_wanted(name) && role.as_role()?.1.has_score_command).then(|| {
+        format!("service {name}: a lower promoted.count can demote the instance with the most data; first run `quorate service stop {name} --wait`")
+    })
+}
+
 /// Returns a warning if a service with a role gets more instances, and its `min_ready` does not grow by as many.
 pub(super) fn growth_warning(before: &Catalog, _: &Catalog, service: &Service) -> Option<String> {
     let size = |service: &Service| match (service.placement.count, service.role()?.as_role()?) {

@@ -8,7 +8,7 @@ use quorate_core::{
     recovery::{Notification, ProcessEventKind},
     types::NodeName,
 };
-use quorate_processes::{Action, run_action};
+use quorate_processes::{Action, lacks_action_socket, run_action};
 use tokio::{
     sync::mpsc,
     time::{Instant, sleep_until},
@@ -147,6 +147,9 @@ impl Replica {
             Action::Score if output.trim().parse::<i64>().is_err() => Err(format!("{output:?} is no whole number")),
             _ => Ok(output),
         });
+        if result.is_err() && lacks_action_socket(&self.unit.folder) {
+            self.unit.report_unhealthy(format!("files in {} were removed", self.unit.folder.display())).await;
+        }
         match &result {
             Ok(_) => drop(self.failures.remove(&action)),
             Err(why) if self.failures.insert(action, why.clone()).as_ref() == Some(why) => {}

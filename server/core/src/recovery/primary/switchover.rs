@@ -131,6 +131,9 @@ impl Primary {
         }
         let holders: Vec<_> = self.units_in(&role, &[UnitState::Starting, UnitState::Ready]).collect();
         if let Some((unit, node)) = holders.iter().find(|(_, node)| request.to.as_ref() == Some(node)) {
+            if holders.iter().any(|(_, other)| other != node && request.from.as_ref() == Some(other)) {
+                return Err(refusal(format!("the instance on {node} is promoted already")));
+            }
             let (slot, from, to) = (unit.slot.clone(), Some((*node).clone()), (*node).clone());
             return Ok(SwitchoverPlan { slot, from, to, changes: Vec::new(), warnings: Vec::new() });
         }

@@ -1,0 +1,66 @@
+# shellcheck shell=bash
+# MariaDB with its resource agent, and with the files of tests/examples/mariadb.
+
+mariadb() { on "$1" mysql --no-defaults -S /run/mysqld/mysqld.sock -e "$2"; }
+mariadb_is_primary() { says '^0$' mariadb "$1" 'select @@read_only'; }
+mariadb_follows() {
+  says '^1$' mariadb "$1" 'select @@read_only' && says "Waiting for master to send event\s$2\s" mariadb "$1" 'show slave status'
+}
+mariadb_write() { mariadb "$1" "create table if not exists test.numbers (n int); insert into test.numbers values ($2)"; }
+mariadb_has() { says "^$2$" mariadb "$1" 'select count(*) from test.numbers'; }
+
+# Creates the data folders, each with its settings in node.cnf.
+create_mariadb() {
+  local node
+  own_folder /var/lib/mysql mysql
+  own_folder /var/log/mysql mysql
+  printf '%s\n' '[mysqld]' innodb_log_file_size=8M >"$R/small.cnf"
+  printf '%s\n' 'flush privileges;' "grant all on *.* to repl@"{"'%'",localhost}" identified by 'secret';" >"$R/users.sql"
+  mariadb-install-db --defaults-file="$R/small.cnf" --user=mysql --datadir="$R/mysql" --skip-name-resolve \
+    --extra-file="$R/users.sql" >>"$R/trace"
+  for node in n1 n2 n3; do
+    cp -a "$R/mysql/." "$R/$node.disk/var/lib/mysql"
+    printf '%s\n' "server_id=${node#n}" log_bin read_only skip_name_resolve | cat "$R/small.cnf" - >"$R/$node.disk/var/lib/mysql/node.cnf"
+  done
+}
+
+database_test_mariadb_changes_roles() {
+  create_mariadb
+  changes_roles mariadb "ocf.agent = 'heartbeat:mysql'
+    ocf.parameters = { config = '/var/lib/mysql/node.cnf', replication_user = 'repl', replication_passwd = 'secret' }"
+}
+
+database_test_mariadb_with_gtids_skips_no_write() {
+  local node example=$HERE/../examples/mariadb
+  export KIND=mariadb
+  create_mariadb
+  own_folder /etc/mysql root
+  own_folder /run/mysqld mysql
+  for node in n1 n2 n3; do
+    cat "$R/$node.disk/var/lib/mysql/node.cnf" "$example/replication.cnf" >"$R/$node.disk/etc/mysql/my.cnf"
+    echo secret >"$R/$node.disk/etc/mysql/replication-password"
+  done
+  name_machines
+  start_cluster
+  cp "$example/mariadb-role" "$R"
+  sed "s,mariadb-role,$R/&,; \$a preferred = ['n1']" "$example/services.toml" | apply
+  writes_on n1 1
+  q drain n3 --reason test --wait=90s
+  mariadb n2 'stop slave'
+  mariadb_write n1 2
+  exits 6 n1 q service switchover db --to n2 --wait=90s
+  await mariadb_has n2 2
+  q service switchover db --to n2 --wait=90s
+  q undrain n3
+  writes_on n2 3
+
+  # A lost primary with more transactions than its successor neither replicates nor ranks first.
+  for node in n1 n3; do mariadb $node 'stop slave'; done
+  for _ in 1 2 3; do mariadb_write n2 0; done
+  lose n2
+  await has_roles n1 n3
+  cable n2 up
+  power n2 on
+  await says 'error 1236' on n2 "$R/mariadb-role" health
+  await is '[.recovery.replicas[].score | tonumber] | length == 3 and .[1] < .[2]' recovery
+}
