@@ -166,15 +166,16 @@ test_replica_is_promoted_although_the_disk_of_its_agent_stays_full() {
   local node
   mkdir -p "$R/n2/services" && mount -t tmpfs -o size=4m,mode=755 none "$R/n2/services"
   start_cluster
-  apply <<<"[services.db]
+  apply <<<"services.vip = { $(daemon vip), placement.with = 'db:promoted' }
+    [services.db]
     command = ['sleep', 'infinity']
     placement.instances = 3
     promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'], preferred = ['n1'] }"
-  await test -e "$R/n2/services/db:promoted.0/spare/31"
+  await test -e "$R/n2/services/.spare/file-119"
   for node in n2 n1 n2 n1 n2; do
     not dd if=/dev/zero of="$R/n2/services/other" oflag=append conv=notrunc
     await q service switchover db --to $node
-    await promoted_on db $node
+    await runs_on vip $node
   done
 }
 
@@ -207,6 +208,32 @@ test_two_primaries_become_one_only_by_their_scores() {
   database 1 | q service apply - --yes
   q service start db
   await promoted_on db n2
+}
+
+test_missing_successor_is_reported_and_a_hanging_follow_ends() {
+  start_cluster
+  echo 1 | tee "$R"/n{1,2,3}.score
+  apply <<<"[services.db]
+    $(daemon db)
+    placement.instances = 3
+    [services.db.promoted]
+    promote = ['true']
+    demote = ['true']
+    follow = ['sh', '-c', '! rm /run/hang || sleep infinity']
+    score = ['sh', '-c', 'cat $R/\$QUORATE_NODE.score']
+    preferred = ['n1']
+    promote_timeout = '30m'
+    min_ready = 2"
+  not says 'cannot fail over' q status
+  says 'cannot fail over' q maintenance on --node n3 --reason test
+  q maintenance off --node n3
+  on n2 sh -c 'touch /run/hang'
+  q service restart db --node n2
+  await says 'follow failed' q history
+  rm "$R/n3.score"
+  await says 'cannot fail over' q status
+  lose n1
+  AT=n2 await says 'switchover db --force' q service why db
 }
 
 test_move_waits_for_its_own_replica_and_growth_is_reported() {

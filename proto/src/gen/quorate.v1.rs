@@ -8004,7 +8004,7 @@ pub struct Service {
     #[prost(bool, tag = "28")]
     pub stop_main_only: bool,
     /// Maximum duration of the `monitor` action of a resource agent: 10 ms to 1 h; from its metadata if unset. Also limits
-    /// `promoted.score` and `promoted.is_promoted`. Needs the feature `daemon-options`.
+    /// `score`, `follow` and `is_promoted` of a role, which have 10 s if it is unset. Needs the feature `daemon-options`.
     #[prost(message, optional, tag = "29")]
     pub monitor_timeout: ::core::option::Option<::prost_types::Duration>,
     /// Whether a failover needs proof that the instance has ended. Needs the feature `fencing`.
@@ -8069,12 +8069,12 @@ pub struct Promotion {
     /// Names of the nodes that win among equal scores, the best one first: at most 64.
     #[prost(string, repeated, tag = "2")]
     pub preferred: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// Number of instances that must be ready for a promotion: at most the number of instances. 0 means 1. With
+    /// Number of instances that must be ready for a promotion: at most the number of instances. 0 means 1, or with
+    /// `score`, a `count` above 1 and a fixed number of instances, one more than the unpromoted ones. With
     /// synchronous replication, choose it so that one of them has every confirmed write.
     #[prost(uint32, tag = "3")]
     pub min_ready: u32,
-    /// Maximum duration of a promotion, and of `follow`: 100 ms to 1 h. If unset, 30 s, or from the metadata of a resource
-    /// agent.
+    /// Maximum duration of a promotion: 100 ms to 1 h. If unset, 30 s, or from the metadata of a resource agent.
     #[prost(message, optional, tag = "4")]
     pub promote_timeout: ::core::option::Option<::prost_types::Duration>,
     /// Maximum duration of a demotion: 100 ms to 1 h. If unset, 30 s, or from the metadata of a resource agent. After

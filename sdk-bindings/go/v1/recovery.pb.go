@@ -740,7 +740,7 @@ type Service struct {
 	// process has ended. Needs the feature `daemon-options`.
 	StopMainOnly bool `protobuf:"varint,28,opt,name=stop_main_only,json=stopMainOnly,proto3" json:"stop_main_only,omitempty"`
 	// Maximum duration of the `monitor` action of a resource agent: 10 ms to 1 h; from its metadata if unset. Also limits
-	// `promoted.score` and `promoted.is_promoted`. Needs the feature `daemon-options`.
+	// `score`, `follow` and `is_promoted` of a role, which have 10 s if it is unset. Needs the feature `daemon-options`.
 	MonitorTimeout *durationpb.Duration `protobuf:"bytes,29,opt,name=monitor_timeout,json=monitorTimeout,proto3" json:"monitor_timeout,omitempty"`
 	// Whether a failover needs proof that the instance has ended. Needs the feature `fencing`.
 	Fencing Fencing `protobuf:"varint,30,opt,name=fencing,proto3,enum=quorate.v1.Fencing" json:"fencing,omitempty"`
@@ -1099,11 +1099,11 @@ type Promotion struct {
 	Count uint32 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
 	// Names of the nodes that win among equal scores, the best one first: at most 64.
 	Preferred []string `protobuf:"bytes,2,rep,name=preferred,proto3" json:"preferred,omitempty"`
-	// Number of instances that must be ready for a promotion: at most the number of instances. 0 means 1. With
+	// Number of instances that must be ready for a promotion: at most the number of instances. 0 means 1, or with
+	// `score`, a `count` above 1 and a fixed number of instances, one more than the unpromoted ones. With
 	// synchronous replication, choose it so that one of them has every confirmed write.
 	MinReady uint32 `protobuf:"varint,3,opt,name=min_ready,json=minReady,proto3" json:"min_ready,omitempty"`
-	// Maximum duration of a promotion, and of `follow`: 100 ms to 1 h. If unset, 30 s, or from the metadata of a resource
-	// agent.
+	// Maximum duration of a promotion: 100 ms to 1 h. If unset, 30 s, or from the metadata of a resource agent.
 	PromoteTimeout *durationpb.Duration `protobuf:"bytes,4,opt,name=promote_timeout,json=promoteTimeout,proto3" json:"promote_timeout,omitempty"`
 	// Maximum duration of a demotion: 100 ms to 1 h. If unset, 30 s, or from the metadata of a resource agent. After
 	// that, or after `loss_timeout` without quorum, the processes of the instance are killed.

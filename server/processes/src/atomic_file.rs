@@ -5,14 +5,16 @@ use std::{
     io::{self, Write as _},
     os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf},
+    sync::Mutex,
 };
 
 /// Name of the file that reserves the space.
 const RESERVE_FILE: &str = "reserve";
 /// Size of that file in bytes: enough for all writes from one start of a service to the next.
 const RESERVE_BYTES: usize = 16 * 1024;
-/// Number of spare files in a folder that has them. One run takes up to four.
-const SPARE_FILES: usize = 32;
+/// Number of runs for which the spare files last.
+const SPARE_RUNS: usize = 24;
+const FILES_PER_RUN: usize = 5;
 
 /// Writes a file that only its owner may read. A reader in the same boot finds the old or the new content. On a full
 /// disk, uses the folder's reserved space.
@@ -38,18 +40,35 @@ pub(crate) fn reserve_space(folder: &Path) {
     }
 }
 
-/// Creates a folder with spare files for several runs. Unlike the space of the reserve, theirs is never free, so a
-/// program that keeps the disk full cannot take it.
+/// Creates spare files and folders beside the folder of an instance, for all instances. Unlike the space of a reserve,
+/// theirs is never free, so a program that keeps the disk full cannot take it.
 ///
 /// # Errors
 /// File system errors.
-pub fn create_spare_files(folder: &Path) -> io::Result<()> {
-    fs::create_dir_all(folder.join("spare"))?;
+pub fn create_spares(folder: &Path) -> io::Result<()> {
+    static CREATION: Mutex<()> = Mutex::new(());
+    let _guard = CREATION.lock();
+    spare_folders(folder).try_for_each(fs::create_dir_all)?;
     spare_files(folder).filter(|spare| !spare.exists()).try_for_each(|spare| try_write(&spare, &[0; RESERVE_BYTES]))
 }
 
+/// Creates the folder of an instance. On a full disk, takes a spare one.
+///
+/// # Errors
+/// File system errors.
+pub fn create_folder(folder: &Path) -> io::Result<()> {
+    match fs::create_dir_all(folder) {
+        Err(error) if is_full(&error) && spare_folders(folder).any(|spare| fs::rename(spare, folder).is_ok()) => Ok(()),
+        result => result,
+    }
+}
+
 fn spare_files(folder: &Path) -> impl Iterator<Item = PathBuf> {
-    (0..SPARE_FILES).map(move |number| folder.join(format!("spare/{number}")))
+    (0..SPARE_RUNS * FILES_PER_RUN).map(move |number| folder.with_file_name(format!(".spare/file-{number}")))
+}
+
+fn spare_folders(folder: &Path) -> impl Iterator<Item = PathBuf> {
+    (0..SPARE_RUNS).map(move |number| folder.with_file_name(format!(".spare/folder-{number}")))
 }
 
 fn write_through_spare_file(path: &Path, content: &[u8]) -> io::Result<()> {

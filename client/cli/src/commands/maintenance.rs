@@ -12,7 +12,7 @@ use crate::confirm::confirm;
 use crate::failure::Failure;
 use crate::formatting::escape;
 use crate::json::Decision;
-use crate::service_status::first_in_group;
+use crate::service_status::{ServiceStatus, first_in_group};
 use crate::text::services as text;
 
 /// Timeout until services run on without their agents. Only then can the agents be stopped.
@@ -36,6 +36,13 @@ async fn begin(mut app: App, scope: ScopeArgs, reason: String) -> Result<(), Fai
     if !scope.service.is_empty() && recovery.as_ref().is_some_and(|state| !state.instances.iter().any(is_running)) {
         let text = format!("{} runs nowhere, and will not start before `quorate maintenance off`", scope.service);
         app.out.warn("not_running", &escape(&text));
+    }
+    if let Some(recovery) = recovery.as_ref().filter(|_| !scope.node.is_empty()) {
+        let list = app.client.services().await.unwrap_or_default();
+        let roles = list.services.iter().filter_map(|entry| ServiceStatus::new(entry, recovery).role);
+        for text in roles.filter_map(|role| role.missing_successor(&scope.node)) {
+            app.out.warn("no_standby", &escape(&text));
+        }
     }
     let effect = if app.is_cluster_of_clusters().await {
         "no ticket starts, stops or moves; a site still checks and restarts the services of its tickets"

@@ -46,6 +46,8 @@ pub struct RoleStatus<'a> {
     unfenced: Vec<&'a v1::NodeFencing>,
     /// Number of instances that should be promoted.
     wanted: usize,
+    /// `min_ready` of a single role with a score command.
+    needed_scores: Option<usize>,
     is_manual: bool,
 }
 
@@ -58,6 +60,7 @@ impl<'a> RoleStatus<'a> {
             node.stage() != v1::FenceStage::Member
                 && node.instances.iter().any(|entry| entry.split('/').next() == Some(&name))
         };
+        let with_score = service.promoted.as_ref().filter(|promoted| wanted == 1 && !promoted.score.is_empty());
         Some(Self {
             service: &service.name,
             instances: recovery.instances.iter().filter(|entry| entry.service == name).collect(),
@@ -65,6 +68,7 @@ impl<'a> RoleStatus<'a> {
             unplaced: recovery.unplaced.iter().filter(|entry| entry.service == name).collect(),
             unfenced: recovery.fencing.iter().filter(may_have_role).collect(),
             wanted,
+            needed_scores: with_score.map(|promoted| promoted.min_ready.max(1) as usize),
             is_manual: service.failover() == v1::Failover::Manual,
         })
     }
@@ -103,6 +107,21 @@ impl<'a> RoleStatus<'a> {
             || self.instances.iter().any(|entry| entry.wanted && is_failing(entry) || self.lacks_replica(entry))
     }
 
+    /// Describes a role that could not fail over, since too few of the other replicas have a score. The replicas on
+    /// `excluded_node` do not count.
+    pub fn missing_successor(&self, excluded_node: &str) -> Option<String> {
+        let others = self.replicas.iter().map(|(replica, _)| replica).filter(|replica| !replica.promoted);
+        let is_unfit = |replica: &&&v1::Replica| replica.score < Some(0) || replica.node_name == excluded_node;
+        let unfit: Vec<_> = others.clone().filter(is_unfit).map(|replica| replica.node_name.as_str()).collect();
+        let (fit, needed) = (others.count() - unfit.len(), self.needed_scores?);
+        (self.is_complete() && !unfit.is_empty() && fit < needed).then(|| {
+            let (service, nodes) = (self.service, unfit.join(", "));
+            format!(
+                "{service} cannot fail over: promoted.min_ready is {needed}, and no usable score comes from {nodes}"
+            )
+        })
+    }
+
     /// Adds the reasons why too few instances are promoted.
     pub(super) fn add_causes(&self, diagnosis: &mut Diagnosis) {
         if self.is_complete() {
@@ -121,6 +140,10 @@ impl<'a> RoleStatus<'a> {
             let subject = if self.promoted_nodes().is_empty() { "no instance" } else { "no other instance" };
             let text = format!("{subject} of {service} can be promoted: {}", describe_obstacles(entry));
             diagnosis.causes.push(cause(Some(entry.instance), None, text));
+        }
+        let has_candidate = self.replicas.iter().any(|(replica, _)| replica.score >= Some(0));
+        if has_candidate && !self.unplaced.is_empty() && self.instances.is_empty() && self.unfenced.is_empty() {
+            diagnosis.advice.push(format!("quorate service switchover {service} --force --dry-run"));
         }
         for entry in self.instances.iter().filter(|entry| !self.is_settled(entry)) {
             let text = format!("{service} on {} {}", entry.node_name, describe_activity(entry));

@@ -37,6 +37,7 @@ pub(super) fn commands(
     agent: &v1::OcfAgent,
     promoted: &v1::Promotion,
     times: ActionTimes,
+    score_timeout: Option<Duration>,
 ) -> Result<(RunKind, BTreeMap<Action, ActionCommand>), FieldError> {
     let or_default = |time: Option<Duration>| time.unwrap_or(DEFAULT_ACTION_TIMEOUT);
     let promote =
@@ -69,7 +70,8 @@ pub(super) fn commands(
         (Action::Release, "release", demote),
         (Action::Notify, "notify", notify),
     ];
-    let mut all = roles::command_actions(promoted, times.monitor)?;
+    // A score that hangs delays `monitor`, so it does not get the long time that the resource agent advises.
+    let mut all = roles::command_actions(promoted, score_timeout)?;
     all.extend(actions.map(|(action, verb, timeout)| (action, ActionCommand { argv: sequence(verb), timeout })));
     Ok((kind, all))
 }

@@ -142,7 +142,7 @@ pub fn program(from: &v1::Service, context: &InstanceContext, advice: ocf::Actio
             };
             let kind;
             (kind, actions) = match &from.promoted {
-                Some(promoted) => ocf_roles::commands(agent, promoted, configured.or(advice))?,
+                Some(promoted) => ocf_roles::commands(agent, promoted, configured.or(advice), monitor)?,
                 None => (ocf::commands(agent, configured.or(advice))?, actions),
             };
             (kind, None)

@@ -48,6 +48,16 @@ pub(super) fn promotion(
     Ok(Promotion::Replicas(Arc::new(convert(&role_definition(from, promoted)?)?)))
 }
 
+/// Returns `min_ready`, or its default. Nobody records several holders, so the ready instances must include one of them.
+fn min_ready(from: &v1::Service, promoted: &v1::Promotion) -> u32 {
+    match from.placement.as_ref().and_then(|placement| placement.count) {
+        Some(Count::Instances(all)) if promoted.min_ready == 0 && promoted.count > 1 && !promoted.score.is_empty() => {
+            all.saturating_sub(promoted.count) + 1
+        }
+        _ => promoted.min_ready,
+    }
+}
+
 fn check(from: &v1::Service, promoted: &v1::Promotion) -> Result<(), FieldError> {
     let (is_program, is_ocf) = (matches!(from.kind, Some(Kind::Program(_))), matches!(from.kind, Some(Kind::Ocf(_))));
     let instances = match from.placement.as_ref().and_then(|placement| placement.count) {
@@ -119,7 +129,7 @@ fn role_definition(from: &v1::Service, promoted: &v1::Promotion) -> Result<v1::S
         start_timeout: promoted.promote_timeout.or(default.try_into().ok()),
         stop_timeout: promoted.demote_timeout.or(default.try_into().ok()),
         promoted: Some(v1::Promotion {
-            min_ready: promoted.min_ready,
+            min_ready: min_ready(from, promoted),
             score: promoted.score.clone(),
             ..<_>::default()
         }),
@@ -154,7 +164,7 @@ pub(super) fn command_actions(
     let all = [
         (Action::Promote, &promoted.promote, promote),
         (Action::Demote, &promoted.demote, demote),
-        (Action::Notify, &promoted.follow, promote),
+        (Action::Notify, &promoted.follow, check),
         (Action::Score, &promoted.score, check),
         (Action::CheckRole, &promoted.is_promoted, check),
     ];
@@ -196,6 +206,15 @@ mod tests {
         let mut service = v1::Service { name: "db".into(), kind, placement, ..<_>::default() };
         change(&mut service, &mut promoted);
         v1::Service { promoted: Some(promoted), ..service }
+    }
+
+    #[test]
+    fn several_holders_need_one_of_them_among_the_ready_instances() {
+        for (count, given, expected) in [(1, 0, 1), (2, 0, 4), (5, 0, 1), (2, 1, 1)] {
+            let mut service = database(|_, promoted| (promoted.count, promoted.min_ready) = (count, given));
+            service.placement.get_or_insert_default().count = Some(Count::Instances(5));
+            assert_eq!(parse(7, &service).unwrap().role().unwrap().as_role().unwrap().1.min_ready, expected);
+        }
     }
 
     #[test]

@@ -5,12 +5,9 @@ use std::{ffi::OsString, sync::Arc};
 use quorate_agent_definition::{self as definition, context::InstanceContext, ocf, program, secrets};
 use quorate_core::{
     recovery::ProcessEventKind,
-    types::{
-        Epoch, Slot,
-        service::{Count, Service},
-    },
+    types::{Epoch, service::Service},
 };
-use quorate_processes::{Event, Hook, Instance, Launch, LaunchError, Program, Refusal, RunId, create_spare_files};
+use quorate_processes::{Event, Hook, Instance, Launch, LaunchError, Program, Refusal, RunId, create_spares};
 use quorate_proto::v1::{self, service::Kind};
 use tokio::{
     sync::{Semaphore, mpsc, watch},
@@ -22,7 +19,7 @@ use super::{
     installation::check_installation,
     key_file, metadata,
     reasons::EARLIER_RUN_ALIVE,
-    record::{Record, folder_name},
+    record::Record,
     unit::{Unit, UnitCommand, UnitInputs},
 };
 
@@ -53,19 +50,6 @@ impl Unit {
         }
     }
 
-    /// Reserves space for the roles of a replica. The one with the most data must be promoted even on a full disk.
-    fn prepare_role_folders(&self) {
-        let Some(role) = self.service.role() else { return };
-        let Count::Exactly(count) = role.placement.count else { return };
-        let slots = (0..count).map(|index| Slot { service: role.name.clone(), index });
-        let folders: Vec<_> = slots.map(|slot| self.folder.with_file_name(folder_name(&slot))).collect();
-        spawn_blocking(move || {
-            if let Err(error) = folders.iter().try_for_each(|folder| create_spare_files(folder)) {
-                tracing::warn!("cannot reserve space for a promotion: {error}");
-            }
-        });
-    }
-
     async fn launch(
         &self,
         start: StartInputs,
@@ -80,7 +64,12 @@ impl Unit {
         if self.service.safeguards.is_resource {
             fencing_file::add_to_environment(&self.folder, &mut program);
         }
-        self.prepare_role_folders();
+        if self.service.role().is_some() {
+            // The replica with the most data must get the role and its followers, even on a full disk.
+            let folder = self.folder.clone();
+            let warn = |error| tracing::warn!("cannot reserve space for a promotion: {error}");
+            spawn_blocking(move || create_spares(&folder).unwrap_or_else(warn));
+        }
         loop {
             let permit = inputs.unless_stopped(start_permits.acquire()).await?;
             if *epoch.borrow() != Some(Epoch(context.epoch)) {

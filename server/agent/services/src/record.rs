@@ -4,7 +4,7 @@ use std::{fs, io, path::Path};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use quorate_core::types::{ServiceName, Slot};
-use quorate_processes::write_atomically;
+use quorate_processes::{create_folder, write_atomically};
 use serde::{Deserialize, Serialize};
 
 /// Name of the file.
@@ -55,7 +55,7 @@ impl Record {
     /// # Errors
     /// Those of the file system.
     pub fn write(&self, folder: &Path) -> io::Result<()> {
-        fs::create_dir_all(folder)?;
+        create_folder(folder)?;
         write_atomically(&folder.join(RECORD_FILE), &serde_json::to_vec(self)?)
     }
 

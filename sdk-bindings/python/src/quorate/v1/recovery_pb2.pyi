@@ -553,7 +553,7 @@ class Service(_message.Message):
     @_builtins.property
     def monitor_timeout(self) -> _duration_pb2.Duration:
         """Maximum duration of the `monitor` action of a resource agent: 10 ms to 1 h; from its metadata if unset. Also limits
-        `promoted.score` and `promoted.is_promoted`. Needs the feature `daemon-options`.
+        `score`, `follow` and `is_promoted` of a role, which have 10 s if it is unset. Needs the feature `daemon-options`.
         """
 
     @_builtins.property
@@ -644,7 +644,8 @@ class Promotion(_message.Message):
     count: _builtins.int
     """Number of promoted instances: at most the number of instances. 0 means 1."""
     min_ready: _builtins.int
-    """Number of instances that must be ready for a promotion: at most the number of instances. 0 means 1. With
+    """Number of instances that must be ready for a promotion: at most the number of instances. 0 means 1, or with
+    `score`, a `count` above 1 and a fixed number of instances, one more than the unpromoted ones. With
     synchronous replication, choose it so that one of them has every confirmed write.
     """
     @_builtins.property
@@ -653,9 +654,7 @@ class Promotion(_message.Message):
 
     @_builtins.property
     def promote_timeout(self) -> _duration_pb2.Duration:
-        """Maximum duration of a promotion, and of `follow`: 100 ms to 1 h. If unset, 30 s, or from the metadata of a resource
-        agent.
-        """
+        """Maximum duration of a promotion: 100 ms to 1 h. If unset, 30 s, or from the metadata of a resource agent."""
 
     @_builtins.property
     def demote_timeout(self) -> _duration_pb2.Duration:

@@ -12,7 +12,7 @@ use crate::{
     database::fencing::DutyKind,
     recovery::{
         SiteSurvey, TicketSurvey,
-        placement::{Obstacle, PlacementFacts, of_service, place},
+        placement::{Eligibility, Obstacle, PlacementFacts, of_service, place},
     },
     types::{
         Instant, NodeName, ServiceName, Slot,
@@ -145,7 +145,13 @@ impl Primary {
     /// Returns the services that would have no node if the site had these tickets. Services that wait for an operator
     /// or for fencing are left out: another site must not take over because of them.
     fn service_obstacles(&self, tickets: BTreeSet<ServiceName>) -> Reasons<'_> {
-        let placement = place(&self.catalog, &self.levels, &PlacementFacts { tickets: Some(tickets), ..self.facts() });
+        let mut facts = PlacementFacts { tickets: Some(tickets), ..self.facts() };
+        // Replicas start only with their ticket. And a role that waits for data must not give the ticket away.
+        for (role, ..) in self.all_roles().filter(|(role, ..)| role.ticket.is_some()) {
+            let nodes = self.members.keys().map(|node| (role.name.clone(), node.clone()));
+            facts.eligibility.extend(nodes.map(|key| (key, Eligibility::Score(0))));
+        }
+        let placement = place(&self.catalog, &self.levels, &facts);
         let (mut reasons, mut waiting) = (Reasons::new(), BTreeSet::new());
         let is_unplaced = |service: &&Service| of_service(&placement.units, &service.name).next().is_none();
         for service in self.order.iter().map(AsRef::as_ref).filter(is_unplaced) {

@@ -14,7 +14,7 @@ fn shop() -> Service {
 
 impl Cluster {
     /// Tells the primary that the cluster holds the tickets `held`, and is returning the tickets `ending`.
-    fn set_tickets(&mut self, held: &[&str], ending: &[&str]) {
+    pub(super) fn set_tickets(&mut self, held: &[&str], ending: &[&str]) {
         let names = |texts: &[&str]| texts.iter().map(|text| name(text)).collect();
         let tickets = Tickets { held: names(held), ending: names(ending) };
         self.with_node(&self.primary(), |recovery, now, out| recovery.on_tickets(now, &tickets, out));

@@ -253,7 +253,7 @@ export type Service = Message<"quorate.v1.Service"> & {
 
   /**
    * Maximum duration of the `monitor` action of a resource agent: 10 ms to 1 h; from its metadata if unset. Also limits
-   * `promoted.score` and `promoted.is_promoted`. Needs the feature `daemon-options`.
+   * `score`, `follow` and `is_promoted` of a role, which have 10 s if it is unset. Needs the feature `daemon-options`.
    *
    * @generated from field: google.protobuf.Duration monitor_timeout = 29;
    */
@@ -334,7 +334,8 @@ export type Promotion = Message<"quorate.v1.Promotion"> & {
   preferred: string[];
 
   /**
-   * Number of instances that must be ready for a promotion: at most the number of instances. 0 means 1. With
+   * Number of instances that must be ready for a promotion: at most the number of instances. 0 means 1, or with
+   * `score`, a `count` above 1 and a fixed number of instances, one more than the unpromoted ones. With
    * synchronous replication, choose it so that one of them has every confirmed write.
    *
    * @generated from field: uint32 min_ready = 3;
@@ -342,8 +343,7 @@ export type Promotion = Message<"quorate.v1.Promotion"> & {
   minReady: number;
 
   /**
-   * Maximum duration of a promotion, and of `follow`: 100 ms to 1 h. If unset, 30 s, or from the metadata of a resource
-   * agent.
+   * Maximum duration of a promotion: 100 ms to 1 h. If unset, 30 s, or from the metadata of a resource agent.
    *
    * @generated from field: google.protobuf.Duration promote_timeout = 4;
    */

@@ -137,3 +137,15 @@ fn p4_promotion_outlasts_a_change_before_its_report() {
         assert!(cluster.running.keys().any(|(at, slot)| slot.service.is_role() && *at == node("n2")));
     }
 }
+
+#[test]
+fn h10_standby_site_can_take_the_ticket_of_a_role() {
+    let mut database = Service { ticket: Some(name("shop")), ..database(3) };
+    let Promotion::Replicas(role) = &mut database.promotion else { panic!("it has a role") };
+    Arc::make_mut(role).ticket = Some(name("shop"));
+    let mut cluster = Cluster::new(&NODES, vec![database]);
+    cluster.set_tickets(&[], &[]);
+    cluster.advance(1000);
+    let survey = cluster.nodes[&cluster.primary()].survey(cluster.now, |_| false).unwrap();
+    assert_eq!(survey.tickets[&name("shop")].obstacle, None);
+}
