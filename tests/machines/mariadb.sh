@@ -15,7 +15,7 @@ create_mariadb() {
   own_folder /var/lib/mysql mysql
   own_folder /var/log/mysql mysql
   printf '%s\n' '[mysqld]' innodb_log_file_size=8M >"$R/small.cnf"
-  printf '%s\n' 'flush privileges;' "grant all on *.* to repl@"{"'%'",localhost}" identified by 'secret';" >"$R/users.sql"
+  printf '%s\n' 'flush privileges;' 'create database quorate;' "grant all on *.* to repl@"{"'%'",localhost}" identified by 'secret';" >"$R/users.sql"
   mariadb-install-db --defaults-file="$R/small.cnf" --user=mysql --datadir="$R/mysql" --skip-name-resolve \
     --extra-file="$R/users.sql" >>"$R/trace"
   for node in n1 n2 n3; do
@@ -54,13 +54,19 @@ database_test_mariadb_with_gtids_skips_no_write() {
   q undrain n3
   writes_on n2 3
 
-  # A lost primary with more transactions than its successor neither replicates nor ranks first.
+  # Transactions in the relay log of a stopped replica do not count.
+  mariadb n1 'stop slave sql_thread'
+  mariadb_write n2 4
+  await mariadb_has n3 4
+  await is '[.recovery.replicas[].score | tonumber] | .[0] + 1 == .[2]' recovery
+
+  # A lost primary with more transactions than its successor neither replicates nor has a score.
   for node in n1 n3; do mariadb $node 'stop slave'; done
   for _ in 1 2 3; do mariadb_write n2 0; done
   lose n2
-  await has_roles n1 n3
+  await has_roles n3 n1
   cable n2 up
   power n2 on
-  await says 'error 1236' on n2 "$R/mariadb-role" health
-  await is '[.recovery.replicas[].score | tonumber] | length == 3 and .[1] < .[2]' recovery
+  await says 'error 1236' q history
+  await says 'no usable score comes from n2' q status
 }

@@ -277,6 +277,8 @@ database_test_redis_script_of_the_guide_stamps_only_its_primary() {
   power n1 on
   on n1 redis-server --daemonize yes --dir /var/lib/redis --busy-reply-threshold 1
   await says '^0$' role score
+  on n1 redis-cli -n 3 set existing data
+  says '^1$' role score
   export QUORATE_HAS_ROLE=1
   role promote
   for _ in {1..20}; do score=$(role score); done

@@ -1,6 +1,11 @@
 //! Runs a short program that no runner supervises, such as a fence agent or a probe.
 
-use std::{collections::BTreeMap, io, process::Stdio, time::Duration};
+use std::{
+    collections::BTreeMap,
+    io,
+    process::{ExitStatus, Stdio},
+    time::Duration,
+};
 
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::{
@@ -77,28 +82,28 @@ pub async fn call(
     let mut group = if group.is_some() { GroupGuard(group) } else { GroupGuard::of(&child) };
     let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
     let (mut out, mut err) = (Vec::new(), Vec::new());
-    let status = {
-        // The program need not read its input.
-        let write = async move { stdin?.write_all(input.as_bytes()).await.ok() };
-        let mut pipes =
-            std::pin::pin!(async { tokio::join!(write, read_tail(stdout, &mut out), read_tail(stderr, &mut err)) });
-        let exit = async {
-            tokio::select! {
-                _ = &mut pipes => child.wait().await,
-                status = child.wait() => {
-                    let _ = timeout(DRAIN_TIMEOUT, pipes).await;
-                    status
-                }
-            }
-        };
-        timeout(limit, exit).await??
-    };
+    // The program need not read its input.
+    let write = async move { stdin?.write_all(input.as_bytes()).await.ok() };
+    let pipes = async { tokio::join!(write, read_tail(stdout, &mut out), read_tail(stderr, &mut err)) };
+    let status = timeout(limit, wait_with_pipes(&mut child, pipes)).await??;
     group.0 = None;
     let [stdout, stderr] = [out, err].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
     Ok(CallOutput { code: status.code(), stdout, stderr })
 }
 
-async fn read_tail(pipe: Option<impl AsyncRead + Unpin>, tail: &mut Vec<u8>) {
+/// Waits for the exit of a child, while a future serves its pipes.
+pub(crate) async fn wait_with_pipes(child: &mut Child, pipes: impl Future) -> io::Result<ExitStatus> {
+    let mut pipes = std::pin::pin!(pipes);
+    tokio::select! {
+        _ = &mut pipes => child.wait().await,
+        status = child.wait() => {
+            let _ = timeout(DRAIN_TIMEOUT, pipes).await;
+            status
+        }
+    }
+}
+
+pub(crate) async fn read_tail(pipe: Option<impl AsyncRead + Unpin>, tail: &mut Vec<u8>) {
     let Some(mut pipe) = pipe else { return };
     while pipe.read_buf(tail).await.is_ok_and(|count| count > 0) {
         tail.drain(..tail.len().saturating_sub(MAX_OUTPUT_BYTES));

@@ -202,6 +202,12 @@ impl Folder {
         Ok(())
     }
 
+    /// Writes the end record if it is missing, unless another run has the folder.
+    pub(crate) fn restore_end_record(&self, end: &EndRecord) -> io::Result<()> {
+        let is_same_run = matches!(self.run_record(), Ok(Some(record)) if record.run == end.run);
+        if is_same_run && matches!(self.end_record(), Ok(None)) { self.write("end.json", end) } else { Ok(()) }
+    }
+
     /// Removes the files of an earlier start, except its log.
     pub(crate) fn clear(&self) -> io::Result<()> {
         ["facts.json", "end.json", "runner.sock", "notify.sock", "action.sock", DAEMONS_FILE, CONFIRMATION_FILE]

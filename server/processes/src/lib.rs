@@ -61,7 +61,7 @@ pub use end::{EndRecord, StopOutcome, StopReason};
 pub use event::{Event, Health, Notification};
 pub use exit::Exit;
 pub use folder::CONFIRMATION_FILE;
-pub use instance::{AdoptError, AdoptOutcome, Instance, InstanceError, LaunchError, adopt};
+pub use instance::{AdoptError, AdoptOutcome, Instance, InstanceError, LaunchError, adopt, restore_end_record};
 pub use launch::{Hook, Launch, RUN_VARIABLE, RunId};
 pub use moment::{Moment, RightToRun};
 pub use notify::notify;

@@ -107,13 +107,20 @@ impl<'a> RoleStatus<'a> {
             || self.instances.iter().any(|entry| entry.wanted && is_failing(entry) || self.lacks_replica(entry))
     }
 
-    /// Describes a role that could not fail over, since too few of the other replicas have a score. The replicas on
+    /// Describes a role that could not move, since too few replicas have a score. The replicas on
     /// `excluded_node` do not count.
     pub fn missing_successor(&self, excluded_node: &str) -> Option<String> {
         let others = self.replicas.iter().map(|(replica, _)| replica).filter(|replica| !replica.promoted);
         let is_unfit = |replica: &&&v1::Replica| replica.score < Some(0) || replica.node_name == excluded_node;
         let unfit: Vec<_> = others.clone().filter(is_unfit).map(|replica| replica.node_name.as_str()).collect();
         let (fit, needed) = (others.count() - unfit.len(), self.needed_scores?);
+        if let Some((holder, _)) = self.replicas.iter().find(|(replica, _)| replica.promoted && replica.score.is_none())
+        {
+            return Some(format!(
+                "{} cannot switch over: its score command fails on {}",
+                self.service, holder.node_name
+            ));
+        }
         (self.is_complete() && !unfit.is_empty() && fit < needed).then(|| {
             let (service, nodes) = (self.service, unfit.join(", "));
             format!(

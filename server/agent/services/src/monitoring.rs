@@ -146,6 +146,9 @@ impl Unit {
                 event = events.recv() => match event.unwrap_or(Event::Lost) {
                     Event::Gone(end) => {
                         let _ = instance.release();
+                        if self.slot.service.is_role() {
+                            tokio::spawn(quorate_processes::restore_end_record(self.folder.clone(), end.clone()));
+                        }
                         self.report_confirmation(&end).await;
                         if was_killed(&end, &message) {
                             self.report(ProcessEventKind::Killed).await;

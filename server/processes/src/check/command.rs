@@ -8,11 +8,13 @@ use tokio::process::Command;
 use super::error::CheckError;
 use crate::{
     account::Account,
-    call::GroupGuard,
+    call::{GroupGuard, read_tail, wait_with_pipes},
     exit::Exit,
     groups::with_groups,
     program::{LANG, PATH},
 };
+
+const MAX_REASON_CHARS: usize = 200;
 
 /// The account that a command runs as: a user, a group, or both, by name. Only local accounts are known, as for a
 /// [`Program`](crate::Program).
@@ -35,17 +37,26 @@ pub(super) async fn probe(argv: &[String], run_as: Option<&RunAs>) -> Result<(),
     let [program, arguments @ ..] = argv else { return Err(CheckError::CannotRun("a program has no name".into())) };
     let mut command = Command::new(program);
     command.args(arguments).process_group(0).kill_on_drop(true);
-    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
     let account = run_as.map(|run_as| switch_account(&mut command, run_as)).transpose()?.unwrap_or_default();
     let mut child = with_groups(&account, || command.spawn())
         .map_err(|error| CheckError::CannotRun(format!("{program}: {error}")))?;
     let mut group = GroupGuard::of(&child);
-    let status = child.wait().await.map_err(|error| CheckError::CannotRun(format!("{program}: {error}")))?;
+    let (pipe, mut stderr) = (child.stderr.take(), Vec::new());
+    let status = wait_with_pipes(&mut child, read_tail(pipe, &mut stderr)).await;
+    let status = status.map_err(|error| CheckError::CannotRun(format!("{program}: {error}")))?;
     group.0 = None;
     match Exit::new(status.code(), status.signal()) {
         Exit::Code(0) => Ok(()),
-        exit => Err(CheckError::BadResponse(format!("`{program}` {exit}"))),
+        exit => Err(CheckError::BadResponse(format!("`{program}` {exit}{}", reason_suffix(&stderr)))),
     }
+}
+
+/// Returns the last reason that a command has marked as one, after a colon. Other output may hold secrets.
+fn reason_suffix(stderr: &[u8]) -> String {
+    let text = String::from_utf8_lossy(stderr);
+    let reason = text.lines().rev().find_map(|line| line.strip_prefix("ocf-exit-reason:"));
+    reason.map(|reason| format!(": {reason:.MAX_REASON_CHARS$}")).unwrap_or_default()
 }
 
 /// Makes the command run under another account, which can read the command's environment.

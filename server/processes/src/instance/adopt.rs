@@ -1,8 +1,12 @@
 //! Adoption of an instance: inspects its folder, and reconnects to its runner if that still runs.
 
-use std::{io, path::Path, time::Duration};
+use std::{
+    io,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
-use tokio::{sync::mpsc, time::sleep};
+use tokio::{sync::mpsc, task::spawn_blocking, time::sleep};
 
 use super::{Instance, connect::connect};
 use crate::{
@@ -11,6 +15,8 @@ use crate::{
 
 /// Number of attempts to reach a runner that is starting or exiting, and the pause between attempts.
 const CONNECT_RETRY: (u32, Duration) = (50, Duration::from_millis(100));
+/// Pause between two attempts to write a missing end record.
+const END_RECORD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The state of the instance in a folder.
 #[derive(Debug)]
@@ -66,6 +72,18 @@ impl Instance {
         let snapshot = self.snapshot();
         Folder::new(folder)
             .repair(&RunRecord { service: snapshot.service, ..RunRecord::of_runner(snapshot.run, snapshot.runner)? })
+    }
+}
+
+/// Writes the end of a run that its runner could not write, as soon as the folder allows it. Otherwise the next launch
+/// would repeat the stop, and the stop of a role kills its replica.
+pub async fn restore_end_record(folder: PathBuf, end: EndRecord) {
+    loop {
+        sleep(END_RECORD_INTERVAL).await;
+        let (folder, end) = (Folder::new(&folder), end.clone());
+        if !matches!(spawn_blocking(move || folder.restore_end_record(&end)).await, Ok(Err(_))) {
+            return;
+        }
     }
 }
 

@@ -4,7 +4,7 @@ mod adopt;
 mod connect;
 mod launch;
 
-pub use adopt::{AdoptError, AdoptOutcome, adopt};
+pub use adopt::{AdoptError, AdoptOutcome, adopt, restore_end_record};
 pub use launch::LaunchError;
 
 use std::time::Duration;

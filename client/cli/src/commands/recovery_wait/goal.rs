@@ -145,7 +145,7 @@ impl<'a> RecoveryGoal<'a> {
     fn is_pending(&self, instance: &v1::ServiceInstance) -> bool {
         let needs_agent = instance.state() == InstanceState::Ready
             && !instance.unattended
-            && !self.uncovered.contains(&instance.service);
+            && !self.uncovered.iter().any(|name| name == without_role(&instance.service));
         let restarts = instance.wanted
             && matches!(instance.state(), InstanceState::Claiming | InstanceState::Starting | InstanceState::Backoff)
             && instance.tries > 0
