@@ -53,6 +53,10 @@ const MAX_UNITS: usize = 2 * MAX_SERVICES;
 const REPORT_DELAY_PER_UNIT: Duration = Duration::from_micros(200);
 /// Number of instances that need no pause.
 const UNITS_WITHOUT_DELAY: usize = 32;
+/// Further pause for each replica beyond the first few. Replicas report each step of an election, and the renewals of
+/// quorum would queue up behind these reports.
+const REPORT_DELAY_PER_REPLICA: Duration = Duration::from_millis(4);
+const REPLICAS_WITHOUT_DELAY: usize = 4;
 
 /// Reason that an instance with manual failover reports while it waits after the loss of its node.
 pub(super) const AWAITS_OPERATOR: &str = "its node was lost, and an operator must confirm that it has ended there";
@@ -538,13 +542,19 @@ impl Member {
         }
         let (epoch, primary) = self.primary.clone().filter(|_| self.needs_report && self.next_report_at <= now)?;
         self.needs_report = false;
-        let extra_units = u32::try_from(self.units.len().saturating_sub(UNITS_WITHOUT_DELAY)).unwrap_or(u32::MAX);
-        self.next_report_at = now + REPORT_DELAY_PER_UNIT.saturating_mul(extra_units);
+        self.next_report_at = now + self.report_delay();
         let (leaving, units, participants) = (self.leaving, self.units(), self.participants.reports());
         let networks = self.networks.clone();
         let report =
             StatusReport { epoch, leaving, networks, units, participants, safety: Some(Box::new(self.safety.clone())) };
         Some((primary, RecoveryMessage::StatusReport(report)))
+    }
+
+    fn report_delay(&self) -> Duration {
+        let extra = |count: usize, free| u32::try_from(count.saturating_sub(free)).unwrap_or(u32::MAX);
+        let replicas = self.units.values().filter(|unit| unit.service.role().is_some()).count();
+        REPORT_DELAY_PER_UNIT.saturating_mul(extra(self.units.len(), UNITS_WITHOUT_DELAY))
+            + REPORT_DELAY_PER_REPLICA.saturating_mul(extra(replicas, REPLICAS_WITHOUT_DELAY))
     }
 
     /// Handles a link to a peer that has come up. Earlier messages may be lost.
