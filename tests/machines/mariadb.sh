@@ -69,4 +69,8 @@ database_test_mariadb_with_gtids_skips_no_write() {
   power n2 on
   await says 'error 1236' q history
   await says 'no usable score comes from n2' q status
+  await mariadb_has n1 4
+  await says 3 mariadb n1 'select * from quorate.promotion'
+  mariadb n1 'analyze table test.numbers'
+  exits 1 'made as a replica' on n1 "$R/mariadb-role" score
 }

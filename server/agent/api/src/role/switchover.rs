@@ -1,6 +1,7 @@
 //! `SwitchOver`: asks the primary for a plan, and then to carry out exactly that plan.
 
 use prost::Message as _;
+use quorate_core::database::{ChangeKind, attributes::AttributeKey};
 use quorate_core::{
     access::{Need, Right},
     types::ServiceName,
@@ -36,12 +37,19 @@ pub(super) async fn switch_over(caller: &Caller, request: SwitchOverRequest) -> 
     let plan =
         SwitchOverResponse::decode(&*bytes).map_err(|_| ApiError::Internal("unreadable plan of a switchover"))?;
     if !request.dry_run && plan.from_node != plan.to_node {
+        check_writable(caller, &service).await?;
         let request = SwitchOverRequest { from_node: plan.from_node.clone(), to_node: plan.to_node.clone(), ..request };
         ask(caller, &service, &request, RecoveryRequest::SwitchOver).await?;
         let kind = if request.force { "forced switchover" } else { "switchover" };
         caller.audit(format!("{kind} of {} to {} requested", service.without_role(), plan.to_node));
     }
     Ok(SwitchOverResponse { header: caller.header(), ..plan })
+}
+
+/// Checks that the voters can write, as a promotion needs. It deletes a record that no role has.
+async fn check_writable(caller: &Caller, service: &ServiceName) -> Result<(), ApiError> {
+    let key = AttributeKey::data_nodes(&service.role());
+    caller.change(ChangeKind::Attribute { key, attribute: None }).await.map(drop)
 }
 
 async fn ask(

@@ -9,7 +9,7 @@ use crate::{
         NodeName, ServiceName, Slot,
         service::{Service, Units},
     },
-    wire::{ParticipantReport, Phase, Stage, UnitReport},
+    wire::{ParticipantReport, Phase, Stage, UnitReport, UnitState},
 };
 
 impl Primary {
@@ -59,6 +59,7 @@ impl Primary {
                 self.is_finished(slot, node)
                     || self.unit(slot, node).is_some_and(is_exempt)
                     || failed_holder.as_ref() == Some(node)
+                    || self.is_dispensable_replica(service, slot, node)
                     || self.rollouts.delays(service, slot, node)
                     || self.lacks_requirement(&service.requires, node, &settled)
                     || self.lacks_storage(service, node, &Units::new())
@@ -68,6 +69,17 @@ impl Primary {
             }
         }
         settled
+    }
+
+    /// Whether a vacant role need not wait for a replica: an operator forces it, or it fails over to replicas that have
+    /// run on. For one that starts, `min_ready` must then vouch for the data.
+    fn is_dispensable_replica(&self, service: &Service, slot: &Slot, node: &NodeName) -> bool {
+        let Some(role) = service.role().filter(|role| self.ready_node(&role.name).is_none()) else { return false };
+        let has_failed = |unit: &UnitReport| unit.state == UnitState::Stopping && self.is_current(unit);
+        let is_covered = role.as_role().is_some_and(|(_, rules)| rules.min_ready > 1);
+        self.forced_targets(&role.name).next().is_some()
+            || (is_covered || self.unit(slot, node).is_some_and(has_failed))
+                && self.followed_holder(&service.name).is_some()
     }
 
     /// Whether a requirement is not ready on a node, and is not expected to be: it has settled or is undefined.

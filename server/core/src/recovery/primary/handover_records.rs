@@ -130,11 +130,14 @@ impl Primary {
 
     /// Returns the recorded node, if its replica has ended without a plan while others ran on.
     pub(super) fn failed_holder(&self, replicas: &ServiceName) -> Option<NodeName> {
+        self.followed_holder(replicas).filter(|node| !self.has_ready_unit(replicas, node))
+    }
+
+    /// Returns the recorded node, if no handover is planned, and a replica has run since that node had the role.
+    pub(super) fn followed_holder(&self, replicas: &ServiceName) -> Option<NodeName> {
         let record = self.known_handover(&replicas.role()).filter(|record| record.kind == HandoverKind::Unplanned)?;
         let mut ready = self.units_in(replicas, &[UnitState::Ready]).map(|(_, node)| node);
-        let has_ended = !self.has_ready_unit(replicas, &record.node);
-        (has_ended && ready.any(|node| self.replica(replicas, node).is_some_and(|state| state.has_seen_holder)))
-            .then_some(record.node)
+        ready.any(|node| self.replica(replicas, node).is_some_and(|state| state.has_seen_holder)).then_some(record.node)
     }
 
     /// Returns the record, unless its replica is known to have failed. A failover must not wait then.

@@ -54,7 +54,7 @@ impl Primary {
                 requires_fencing: fenced.contains(ticket),
                 failure: None,
                 obstacle: None,
-                missing_proof: None,
+                wait_reason: None,
                 generation: 0,
             };
             let services = survey.tickets.entry(ticket.clone()).or_insert(new);
@@ -66,11 +66,20 @@ impl Primary {
             services.failure = services.failure.take().or(failures.remove(name));
             services.obstacle = services.obstacle.take().or(obstacles.remove(name));
             if let Some(node) = unfenced.get(&Slot { service: name.clone(), index: 0 }) {
-                services.missing_proof = Some(format!("{name} waits in its site until {node} is fenced"));
+                services.wait_reason = Some(format!("{name} waits in its site until {node} is fenced"));
+            } else if self.lacks_candidate(service) {
+                services.wait_reason = Some(format!("no instance of {} can be promoted", name.without_role()));
             }
             services.generation += service.revision + self.generations.get(name).copied().unwrap_or_default();
         }
         Some(survey)
+    }
+
+    /// Returns whether a service is a role that none of its running replicas may have.
+    fn lacks_candidate(&self, service: &Service) -> bool {
+        service.as_role().is_some_and(|(replicas, _)| !self.active_nodes(replicas).is_empty())
+            && self.stage == Stage::Recovered
+            && of_service(&self.placement.units, &service.name).next().is_none()
     }
 
     /// Notes the tickets under which a process may run.
@@ -147,9 +156,12 @@ impl Primary {
     fn service_obstacles(&self, tickets: BTreeSet<ServiceName>) -> Reasons<'_> {
         let mut facts = PlacementFacts { tickets: Some(tickets), ..self.facts() };
         // Replicas start only with their ticket. And a role that waits for data must not give the ticket away.
-        for (role, ..) in self.all_roles().filter(|(role, ..)| role.ticket.is_some()) {
+        for (role, replicas, _) in self.all_roles().filter(|(role, ..)| role.ticket.is_some()) {
+            let awaited = self.awaited_node(&role.name, replicas).filter(|_| !self.is_live(replicas));
+            let excluded = awaited.filter(|node| self.is_excluded(replicas, node));
+            let fitness = excluded.map_or(Eligibility::Score(0), |node| Eligibility::Barred(Obstacle::Lag(node)));
             let nodes = self.members.keys().map(|node| (role.name.clone(), node.clone()));
-            facts.eligibility.extend(nodes.map(|key| (key, Eligibility::Score(0))));
+            facts.eligibility.extend(nodes.map(|key| (key, fitness.clone())));
         }
         let placement = place(&self.catalog, &self.levels, &facts);
         let (mut reasons, mut waiting) = (Reasons::new(), BTreeSet::new());

@@ -227,7 +227,7 @@ impl TicketHolder {
                 }
                 (Stage::Held, Some((_, reason))) => Some(ProcessEventKind::Degraded(reason)),
                 (Stage::Held, None)
-                    if let Some(reason) = services.and_then(|ticket_survey| ticket_survey.missing_proof.clone()) =>
+                    if let Some(reason) = services.and_then(|ticket_survey| ticket_survey.wait_reason.clone()) =>
                 {
                     Some(ProcessEventKind::Degraded(reason))
                 }

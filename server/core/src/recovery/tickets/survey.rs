@@ -39,8 +39,8 @@ pub struct TicketSurvey {
     pub failure: Option<String>,
     /// The reason why a service can run on no node, even with the ticket.
     pub obstacle: Option<String>,
-    /// Description of a service that waits for the fencing of a lost node. No other site may take over because of it.
-    pub missing_proof: Option<String>,
+    /// Description of a service that waits for fencing, or for a replica. No other site may take over because of it.
+    pub wait_reason: Option<String>,
     /// A number that changes when an operator changes or restarts one of the services.
     pub generation: u64,
 }

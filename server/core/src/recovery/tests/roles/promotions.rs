@@ -149,3 +149,17 @@ fn h10_standby_site_can_take_the_ticket_of_a_role() {
     let survey = cluster.nodes[&cluster.primary()].survey(cluster.now, |_| false).unwrap();
     assert_eq!(survey.tickets[&name("shop")].obstacle, None);
 }
+
+#[test]
+fn failover_does_not_wait_for_the_stop_of_a_failed_replica() {
+    let mut cluster = Cluster::with_role();
+    cluster.run_with_scores([9; 3], 1);
+    let slot = cluster.replica_on("n2").unwrap();
+    cluster.slow_stops.insert("db".into());
+    cluster.report_fact(&node("n2"), &slot, ProcessEventKind::Unhealthy("it hangs".into()));
+    cluster.kill_node("n1");
+    cluster.run_transition();
+    cluster.run_with_scores([9; 3], 3);
+    assert!(cluster.replica_on("n2").is_some());
+    assert_eq!(cluster.take_promotions(), ["n3"]);
+}
