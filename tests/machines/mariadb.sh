@@ -54,6 +54,10 @@ database_test_mariadb_with_gtids_skips_no_write() {
   q undrain n3
   writes_on n2 3
 
+  # A transaction that the replicas do not log counts as applied.
+  mariadb n2 'set binlog_format = statement; delete from test.numbers where n < 0'
+  await says "^$(on n2 "$R/mariadb-role" score)$" on n1 "$R/mariadb-role" score
+
   # Transactions in the relay log of a stopped replica do not count.
   mariadb n1 'stop slave sql_thread'
   mariadb_write n2 4
@@ -70,7 +74,7 @@ database_test_mariadb_with_gtids_skips_no_write() {
   await says 'error 1236' q history
   await says 'no usable score comes from n2' q status
   await mariadb_has n1 4
-  await says 3 mariadb n1 'select * from quorate.promotion'
+  await says ^0-3- mariadb n1 'select @@gtid_slave_pos'
   mariadb n1 'analyze table test.numbers'
   exits 1 'made as a replica' on n1 "$R/mariadb-role" score
 }

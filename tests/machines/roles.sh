@@ -275,10 +275,13 @@ database_test_redis_script_of_the_guide_stamps_only_its_primary() {
   sed -n '/^#!.bin.sh/,/^esac/p' "$HERE/../../docs/guides/promoted-roles.md" >"$R/redis-role"
   own_folder /var/lib/redis redis
   power n1 on
-  on n1 redis-server --daemonize yes --dir /var/lib/redis --busy-reply-threshold 1
+  on n1 redis-server --daemonize yes --dir /var/lib/redis
   await says '^0$' role score
   on n1 redis-cli -n 3 set existing data
-  says '^1$' role score
+  on n1 redis-cli shutdown save
+  role start &
+  await says '^1$' role score
+  on n1 redis-cli config set busy-reply-threshold 1
   export QUORATE_HAS_ROLE=1
   role promote
   for _ in {1..20}; do score=$(role score); done

@@ -17,7 +17,7 @@ use crate::{
     },
     types::{
         Instant, NodeName, ServiceName, Slot,
-        service::{Promotion, Service},
+        service::{Count, Promotion, Service},
     },
     wire::{ReplicaReport, RoleOrders},
 };
@@ -154,7 +154,12 @@ impl Member {
         let Some(unit) = self.units.get_mut(slot) else { return };
         unit.replica.is_candidate = is_candidate;
         let Some(orders) = self.orders.roles.get(&slot.service) else { return };
-        let is_replaced = !orders.promoted.contains(&self.safety.identity.name)
+        // The other holders of a role are no successors.
+        let has_vacancy = unit.service.role().is_some_and(
+            |role| matches!(role.placement.count, Count::Exactly(count) if orders.promoted.len() < count as usize),
+        );
+        let is_replaced = !has_vacancy
+            && !orders.promoted.contains(&self.safety.identity.name)
             && !unit.replica.unannounced(&orders.promoted).is_empty();
         unit.replica.was_promoted = is_promoted || unit.replica.was_promoted && !is_replaced;
         unit.replica.has_seen_holder |= orders.promoted.iter().any(|node| *node != self.safety.identity.name);

@@ -46,6 +46,14 @@ fn second_holder_follows_only_after_its_demotion() {
     cluster.run_with_scores([9, 9, 9], 2);
     assert!(cluster.log.iter().any(|line| line.starts_with("n1: stop db:promoted")), "{:?}", cluster.log);
     assert!(!cluster.log.contains(&"n1: follow".into()), "{:?}", cluster.log);
+
+    // Its replica then runs on, while the successor catches up.
+    cluster.run_with_scores([9, 9, 5], 1);
+    let is_role = |(at, slot): &&(NodeName, Slot)| *at == node("n1") && slot.service.is_role();
+    let (at, role) = cluster.running.keys().find(is_role).unwrap().clone();
+    cluster.end_process(&at, &role, "demoted");
+    cluster.run_with_scores([9, 9, 5], 2);
+    assert!(cluster.replica_on("n1").is_some() && cluster.take_promotions().is_empty());
 }
 
 #[test]
