@@ -206,6 +206,12 @@ impl Run {
         };
         if let Some(host) = (0..self.world.hosts.len()).find(leads) {
             self.world.log(|| format!("n{host} is asked: {directive:?}"));
+            if let Directive::SwitchOver(Switchover { service, is_forced: true, .. }) = &directive
+                && let Some((epoch, _)) =
+                    self.world.hosts[host].node.as_ref().and_then(|node| node.recovery_layer().revision())
+            {
+                self.world.check.on_forced_switchover(epoch, service.role());
+            }
             self.world.handle(host, Event::Command(Command::Direct { caller_id: 1, directive }));
         }
     }

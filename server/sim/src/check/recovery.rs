@@ -438,6 +438,11 @@ impl RecoveryChecker {
 }
 
 impl Checkers {
+    /// Notes a forced switchover. In its epoch, the role need not wait for replicas that start.
+    pub fn on_forced_switchover(&mut self, epoch: Epoch, role: ServiceName) {
+        self.recovery.startable.insert((epoch, role));
+    }
+
     /// Checks recovery after every event of a run with services.
     pub fn check_recovery(&mut self, time: Time, host: usize, hosts: &[Host], catalogs: &BTreeMap<u64, Arc<Catalog>>) {
         let Some(node) = &hosts[host].node else { return self.recovery.unchecked.clear() };

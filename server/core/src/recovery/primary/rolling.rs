@@ -219,7 +219,12 @@ impl Primary {
             UnitState::Ready => !unit.in_maintenance && self.must_evacuate(&self.members[*node]),
             state => state == UnitState::Stopping && !unit.safety.is_stuck,
         };
-        let mut must_wait = must_wait || units.iter().any(is_ending);
+        // The stop of a replica would abort its promotion, and kill it.
+        let is_promoting = service.role().is_some_and(|role| {
+            self.units_in(&role.name, &[UnitState::Starting]).next().is_some()
+                || self.roles.elections.get(&service.name).is_some_and(|election| election.order.is_won)
+        });
+        let mut must_wait = must_wait || is_promoting || units.iter().any(is_ending);
         let mut failure = None;
         for (slot, node) in of_service(&self.placement.units, &service.name)
             .filter(|(slot, node)| !rollouts.delays(service, slot, node))

@@ -156,10 +156,16 @@ impl Primary {
     fn service_obstacles(&self, tickets: BTreeSet<ServiceName>) -> Reasons<'_> {
         let mut facts = PlacementFacts { tickets: Some(tickets), ..self.facts() };
         // Replicas start only with their ticket. And a role that waits for data must not give the ticket away.
-        for (role, replicas, _) in self.all_roles().filter(|(role, ..)| role.ticket.is_some()) {
-            let awaited = self.awaited_node(&role.name, replicas).filter(|_| !self.is_live(replicas));
-            let excluded = awaited.filter(|node| self.is_excluded(replicas, node));
-            let fitness = excluded.map_or(Eligibility::Score(0), |node| Eligibility::Barred(Obstacle::Lag(node)));
+        for (role, replicas, rules) in self.all_roles().filter(|(role, ..)| role.ticket.is_some()) {
+            let ready = self.members.keys().filter(|node| !self.is_excluded(replicas, node)).count();
+            let fitness = match self.awaited_node(&role.name, replicas) {
+                _ if self.is_live(replicas) => Eligibility::Score(0),
+                Some(node) if self.is_excluded(replicas, &node) => Eligibility::Barred(Obstacle::Lag(node)),
+                _ if ready < rules.min_ready as usize => {
+                    Eligibility::Barred(Obstacle::TooFewReplicas { ready, needed: rules.min_ready })
+                }
+                _ => Eligibility::Score(0),
+            };
             let nodes = self.members.keys().map(|node| (role.name.clone(), node.clone()));
             facts.eligibility.extend(nodes.map(|key| (key, fitness.clone())));
         }

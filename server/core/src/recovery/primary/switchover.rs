@@ -151,6 +151,10 @@ impl Primary {
         {
             return Err(refusal("another switchover is under way"));
         }
+        let promoting = holders.iter().find(|(unit, _)| unit.slot == slot && unit.state == UnitState::Starting);
+        if let Some((_, node)) = promoting.filter(|_| !request.is_forced) {
+            return Err(refusal(format!("the instance on {node} is being promoted; --force kills it")));
+        }
         let stuck = self.units_in(replicas, &[UnitState::Stopping]).find(|(unit, _)| unit.safety.is_stuck);
         if let Some((_, node)) = stuck.filter(|_| !request.is_forced) {
             return Err(refusal(format!("the instance on {node} fails to stop, and may accept writes")));

@@ -171,3 +171,18 @@ fn failover_does_not_wait_for_the_stop_of_a_failed_replica() {
     assert!(cluster.replica_on("n2").is_some());
     assert_eq!(cluster.take_promotions(), ["n3"]);
 }
+
+#[test]
+fn p4_neither_a_switchover_nor_a_rolling_restart_aborts_a_promotion() {
+    let mut cluster = Cluster::with_role();
+    cluster.hangs.insert((node("n2"), "db:promoted".into()));
+    cluster.kill_node("n1");
+    cluster.run_transition();
+    cluster.run_with_scores([9, 9, 5], 1);
+    assert_eq!(cluster.take_promotions(), ["n2"]);
+    let request = Switchover { service: name("db"), from: None, to: Some(node("n3")), is_forced: false };
+    assert!(cluster.direct(Directive::SwitchOver(request)).is_err());
+    cluster.direct(Directive::Restart(name("db"))).unwrap();
+    cluster.run_with_scores([9, 9, 5], 1);
+    assert!(cluster.log.iter().all(|line| !line.contains("stop db")), "{:?}", cluster.log);
+}
