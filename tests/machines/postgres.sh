@@ -5,7 +5,7 @@
 # shellcheck source=/dev/null
 load_example() {
   local file
-  export EXAMPLE=$HERE/../examples/postgres AWAIT_SECONDS=180
+  export EXAMPLE=$HERE/../examples/postgres
   for file in database "$@"; do source "$EXAMPLE/$file.sh"; done
 }
 
@@ -19,12 +19,14 @@ database_test_postgres_keeps_confirmed_rows() {
 }
 
 slow_test_postgres_returns_after_fencing() {
+  export AWAIT_SECONDS=180
   load_example steps fencing
   run_steps lost_machine
 }
 
 slow_test_postgres_that_has_diverged_confirms_only_rows_that_it_has() {
   local old new other
+  export AWAIT_SECONDS=180
   load_example quorate
   prepare_machines
   set_up
@@ -57,6 +59,7 @@ slow_test_postgres_that_has_diverged_confirms_only_rows_that_it_has() {
 
 slow_test_postgres_that_was_promoted_by_hand_wins_no_election() {
   local old stale other
+  export AWAIT_SECONDS=180
   load_example quorate
   prepare_machines
   set_up
@@ -80,6 +83,7 @@ slow_test_postgres_that_was_promoted_by_hand_wins_no_election() {
 
 slow_test_postgres_on_another_port_reports_a_replica_that_has_missed_too_much() {
   local old stale
+  export AWAIT_SECONDS=180
   load_example quorate
   prepare_machines
   create_database
@@ -106,6 +110,7 @@ slow_test_postgres_on_another_port_reports_a_replica_that_has_missed_too_much() 
 
 slow_test_postgres_with_a_replication_user_archives_each_timeline() {
   local number
+  export AWAIT_SECONDS=180
   load_example quorate
   prepare_machines
   create_database
@@ -124,6 +129,7 @@ slow_test_postgres_with_a_replication_user_archives_each_timeline() {
 
 slow_test_postgres_with_a_full_disk_gives_up_its_role() {
   local node old
+  export AWAIT_SECONDS=180
   load_example quorate
   prepare_machines
   for node in n1 n2 n3; do mount -t tmpfs -o size=300m,uid="$(id -u postgres)" none "$R/$node.disk/var/lib/postgresql"; done
