@@ -37,15 +37,21 @@ async fn begin(mut app: App, scope: ScopeArgs, reason: String) -> Result<(), Fai
         let text = format!("{} runs nowhere, and will not start before `quorate maintenance off`", scope.service);
         app.out.warn("not_running", &escape(&text));
     }
-    if let Some(recovery) = recovery.as_ref().filter(|_| !scope.node.is_empty()) {
+    if let Some(recovery) = recovery.as_ref().filter(|state| !scope.node.is_empty() && !state.replicas.is_empty()) {
         let list = app.client.services().await.unwrap_or_default();
         let roles = list.services.iter().filter_map(|entry| ServiceStatus::new(entry, recovery).role);
         for text in roles.filter_map(|role| role.missing_successor(&scope.node)) {
             app.out.warn("no_standby", &escape(&text));
         }
     }
+    // The wait above leaves only such instances with their agents.
+    let has_ticket = |instance: &v1::ServiceInstance| {
+        instance.state() == v1::InstanceState::Ready && !instance.unattended && scope.includes(instance)
+    };
     let effect = if app.is_cluster_of_clusters().await {
         "no ticket starts, stops or moves; a site still checks and restarts the services of its tickets"
+    } else if recovery.iter().flat_map(|state| &state.instances).any(has_ticket) {
+        "nothing is started, stopped or checked, except services with a ticket"
     } else {
         "nothing is started, stopped or checked"
     };

@@ -49,7 +49,9 @@ pub async fn await_recovery(
 /// Returns the scope or the instance whose maintenance keeps a goal from being reached.
 async fn blocking_maintenance(app: &App, goal: &RecoveryGoal<'_>) -> Result<Option<String>, Failure> {
     let list = app.client.services().await?;
-    if let Some(blocker) = goal.blocked_by(&list.maintenance) {
+    if goal.concerns_only_tickets(&list.services) {
+        return Ok(None);
+    } else if let Some(blocker) = goal.blocked_by(&list.maintenance) {
         return Ok(Some(scope(&blocker.node_name, &blocker.service)));
     } else if list.maintenance.is_empty() || goal.stops.is_empty() {
         return Ok(None);

@@ -14,9 +14,9 @@ const PARTICIPANT_TIMEOUT_SECS: i64 = 5;
 /// Returns the services that fail, suit no node, cannot fail over, or wait for an operator. First starts and dependents of these services
 /// do not count.
 pub fn down_services(endpoint: &str, defined: &[v1::DefinedService], recovery: &v1::Recovery) -> Vec<Problem> {
-    let statuses = defined.iter().map(|entry| ServiceStatus::new(entry, recovery));
+    let statuses: Vec<_> = defined.iter().map(|entry| ServiceStatus::new(entry, recovery)).collect();
     let down: Vec<_> = statuses
-        .clone()
+        .iter()
         .filter(|entry| {
             matches!(entry.state(), "failed" | "degraded" | "unplaced")
                 || entry.instances.iter().copied().any(awaits_operator)
@@ -31,7 +31,7 @@ pub fn down_services(endpoint: &str, defined: &[v1::DefinedService], recovery: &
         let text = format!("{} fail or have no suitable node", plural(more, "other service"));
         problems.push(problem(ProblemKind::Service, text, [], "service list", endpoint));
     }
-    let without_successor = statuses.filter(ServiceStatus::is_running).filter_map(|entry| {
+    let without_successor = statuses.iter().filter(|entry| entry.is_running()).filter_map(|entry| {
         let (text, command) = (entry.role.as_ref()?.missing_successor("")?, format!("service logs {}", entry.name()));
         Some(problem(ProblemKind::Service, escape(&text), entry.nodes(), &command, endpoint))
     });

@@ -101,6 +101,19 @@ impl<'a> RecoveryGoal<'a> {
         Self { up, ..self }
     }
 
+    /// Returns whether all services of the decision have a ticket. Maintenance does not cover them.
+    pub(super) fn concerns_only_tickets(&self, services: &[v1::DefinedService]) -> bool {
+        let has_ticket = |name: &str| {
+            let mut all = services.iter().filter_map(|entry| entry.service.as_ref());
+            all.any(|service| service.name == without_role(name) && !service.ticket.is_empty())
+        };
+        match (self.target, &self.decided) {
+            (Some((name, ..)), _) => has_ticket(name),
+            (_, Some(ServiceSet::Named(names))) => !names.is_empty() && names.iter().all(|name| has_ticket(name)),
+            _ => false,
+        }
+    }
+
     /// Returns the maintenance that blocks the changes that this goal waits for.
     pub(super) fn blocked_by<'m>(&self, maintenance: &'m [v1::Maintenance]) -> Option<&'m v1::Maintenance> {
         let is_affected = |service: &str| {
@@ -460,6 +473,16 @@ pub(super) mod tests {
         assert!(restart.blocked_by(&maintenance("", "db")).is_none());
         assert!(restart.blocked_by(&maintenance("n2", "")).is_none(), "it may run elsewhere");
         assert!(RecoveryGoal::after(7, ServiceSet::All).drained("n2").blocked_by(&maintenance("n2", "")).is_some());
+    }
+
+    #[test]
+    fn maintenance_does_not_block_a_service_with_a_ticket() {
+        let service = v1::Service { name: "db".into(), ticket: "shop".into(), ..<_>::default() };
+        let services = [v1::DefinedService { service: Some(service), ..<_>::default() }];
+        let goal = |names| RecoveryGoal::after(7, ServiceSet::Named(names));
+        assert!(goal(vec!["db"]).concerns_only_tickets(&services));
+        assert!(goal(vec![]).promoted("db:promoted", "n2", &<_>::default()).concerns_only_tickets(&services));
+        assert!(!goal(vec!["db", "web"]).concerns_only_tickets(&services));
     }
 
     #[test]
