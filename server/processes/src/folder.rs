@@ -192,20 +192,28 @@ impl Folder {
     /// Writes the end record. If that fails, removes the run record instead, since nothing is left of the instance.
     pub(crate) fn write_end_record(&self, end: &EndRecord) -> io::Result<()> {
         self.write("end.json", end).or_else(|_| self.remove_run_record())?;
-        // The launch may have secrets, which only a stop needs.
+        self.forget_launch(end);
+        Ok(())
+    }
+
+    /// Removes the launch of an ended run from its record. It may have secrets, which only a stop needs.
+    fn forget_launch(&self, end: &EndRecord) {
         if let Ok(Some(record)) = self.run_record()
             && record.run == end.run
             && record.launch.is_some()
         {
             let _ = self.write("facts.json", &RunRecord { launch: None, ..record });
         }
-        Ok(())
     }
 
     /// Writes the end record if it is missing, unless another run has the folder.
     pub(crate) fn restore_end_record(&self, end: &EndRecord) -> io::Result<()> {
         let is_same_run = matches!(self.run_record(), Ok(Some(record)) if record.run == end.run);
-        if is_same_run && matches!(self.end_record(), Ok(None)) { self.write("end.json", end) } else { Ok(()) }
+        if is_same_run && matches!(self.end_record(), Ok(None)) {
+            self.write("end.json", end)?;
+            self.forget_launch(end);
+        }
+        Ok(())
     }
 
     /// Removes the files of an earlier start, except its log.

@@ -10,7 +10,6 @@ use quorate_core::{
 use quorate_processes::{
     AdoptError, AdoptOutcome, EndRecord, Event, Instance, Kind as RunKind, Program, RightToRun, StopOutcome, adopt,
 };
-use quorate_proto::v1::service::Kind;
 use tokio::{
     sync::{mpsc, watch},
     task::spawn_blocking,
@@ -180,10 +179,9 @@ impl Unit {
 
     pub(super) async fn report(&self, mut kind: ProcessEventKind) {
         use ProcessEventKind::{CannotRun, Exited, Stuck, Unhealthy};
-        // Reasons quote resource agents, and go into the history.
+        // Reasons quote resource agents and checks, and go into the history.
         if let Exited(reason) | Stuck(reason) | CannotRun(reason) | Unhealthy(reason) = &mut kind
             && let message = definition::message(&self.service)
-            && matches!(message.kind, Some(Kind::Ocf(_)))
             && !message.secrets.is_empty()
             && let Ok(Ok(values)) = spawn_blocking(move || secrets::read(&message)).await
         {
