@@ -30,7 +30,8 @@ database_test_mariadb_changes_roles() {
     ocf.parameters = { config = '/var/lib/mysql/node.cnf', replication_user = 'repl', replication_passwd = 'secret' }"
 }
 
-database_test_mariadb_with_gtids_skips_no_write() {
+# Starts the example, and writes one row on n1.
+start_mariadb_example() {
   local node example=$HERE/../examples/mariadb
   export KIND=mariadb
   create_mariadb
@@ -45,6 +46,11 @@ database_test_mariadb_with_gtids_skips_no_write() {
   cp "$example/mariadb-role" "$R"
   sed "s,mariadb-role,$R/&,; \$a preferred = ['n1']" "$example/services.toml" | apply
   writes_on n1 1
+}
+
+database_test_mariadb_with_gtids_skips_no_write() {
+  local node
+  start_mariadb_example
   q drain n3 --reason test --wait=90s
   mariadb n2 'stop slave'
   mariadb_write n1 2
@@ -77,4 +83,34 @@ database_test_mariadb_with_gtids_skips_no_write() {
   await says ^0-3- mariadb n1 'select @@gtid_slave_pos'
   mariadb n1 'analyze table test.numbers'
   exits 1 'made as a replica' on n1 "$R/mariadb-role" score
+}
+
+database_test_mariadb_keeps_writes_across_restarts() {
+  local node
+  start_mariadb_example
+
+  # Only the relay logs have a row when the replicas crash.
+  for node in n2 n3; do mariadb $node 'stop slave sql_thread'; done
+  mariadb_write n1 2
+  for node in n2 n3; do await says "^$(($(on n1 "$R/mariadb-role" score) - 1))$" on $node "$R/mariadb-role" score; done
+  for node in n1 n2 n3; do power $node off; done
+  for node in n2 n3; do power $node on; done
+  for node in n2 n3; do await mariadb_has $node 2; done
+  AT=n2 await promoted_node
+  power n1 on
+  await says '3/3 +ready' q service list
+
+  # A backup holds the global read lock.
+  await says Slave_Pos mariadb n1 'show slave status'
+  mariadb n1 'flush tables with read lock; do sleep(3600)' &
+  await says 'User sleep' mariadb n1 'show processlist'
+  q service switchover db --to n1 --wait=90s
+  writes_on n1 3
+
+  # No replica can follow after a reset of the log.
+  mariadb n1 'reset master'
+  mariadb_write n1 4
+  q service stop db --wait=90s
+  q service start db
+  await mariadb_is_primary n1
 }
