@@ -179,6 +179,18 @@ impl Primary {
         won.filter(move |election| election.order.candidate == *node).map(|election| &election.slot)
     }
 
+    /// Returns whether the stop of a role, or of its replica, waits for a promotion. An abort would kill the replica.
+    pub(super) fn awaits_promotion(&self, slot: &Slot, node: &NodeName) -> bool {
+        let Some(service) = self.service_of(slot) else { return false };
+        let role: &Service = service.role().map_or(service, |role| role);
+        let Some((replicas, _)) = role.as_role() else { return false };
+        self.units_in(&role.name, &[UnitState::Starting]).any(|(unit, at)| at == node && !unit.safety.is_stray)
+            && self.units_in(replicas, &[UnitState::Ready]).any(|(_, at)| at == node)
+            && self.forced_targets(&role.name).all(|target| target == node)
+            && !self.must_evacuate(&self.members[node])
+            && !self.lacks_ticket(&role.name)
+    }
+
     fn is_announced(&self, replicas: &ServiceName, promoted: &BTreeSet<NodeName>) -> bool {
         let active = self.active_nodes(replicas);
         let mut states = active.iter().filter_map(|node| self.replica(replicas, node));

@@ -221,6 +221,7 @@ impl Primary {
         let dependent_level = plan.dependent_levels.get(&unit.slot.service).copied().max(plan.barrier);
         plan.pins.contains(&(&unit.slot.service, node))
             || self.elected_roles(node).any(|role| role.service == unit.slot.service.role())
+            || self.awaits_promotion(&unit.slot, node)
             || self.is_handing_over(unit, node, &plan.units)
             || Some(unit.level) < if is_defined { dependent_level } else { plan.max_level }
     }

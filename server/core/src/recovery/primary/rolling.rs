@@ -219,7 +219,7 @@ impl Primary {
             UnitState::Ready => !unit.in_maintenance && self.must_evacuate(&self.members[*node]),
             state => state == UnitState::Stopping && !unit.safety.is_stuck,
         };
-        // The stop of a replica would abort its promotion, and kill it.
+        // The replicas must stay until a promotion has succeeded.
         let is_promoting = service.role().is_some_and(|role| {
             self.units_in(&role.name, &[UnitState::Starting]).next().is_some()
                 || self.roles.elections.get(&service.name).is_some_and(|election| election.order.is_won)

@@ -174,15 +174,43 @@ fn failover_does_not_wait_for_the_stop_of_a_failed_replica() {
 
 #[test]
 fn p4_neither_a_switchover_nor_a_rolling_restart_aborts_a_promotion() {
+    let mut cluster = with_slow_promotion();
+    let request = Switchover { service: name("db"), from: None, to: Some(node("n3")), is_forced: false };
+    assert!(cluster.direct(Directive::SwitchOver(request)).is_err());
+    cluster.direct(Directive::Restart(name("db"))).unwrap();
+    cluster.run_with_scores([9, 9, 5], 1);
+    assert!(cluster.log.iter().all(|line| !line.contains("stop db")), "{:?}", cluster.log);
+}
+
+/// Returns a cluster that has lost n1, and in which the promotion of n2 does not end.
+fn with_slow_promotion() -> Cluster {
     let mut cluster = Cluster::with_role();
     cluster.hangs.insert((node("n2"), "db:promoted".into()));
     cluster.kill_node("n1");
     cluster.run_transition();
     cluster.run_with_scores([9, 9, 5], 1);
     assert_eq!(cluster.take_promotions(), ["n2"]);
-    let request = Switchover { service: name("db"), from: None, to: Some(node("n3")), is_forced: false };
-    assert!(cluster.direct(Directive::SwitchOver(request)).is_err());
-    cluster.direct(Directive::Restart(name("db"))).unwrap();
+    cluster
+}
+
+#[test]
+fn p4_drain_and_stop_wait_for_a_promotion() {
+    for edit in [Edit::Drain(node("n2"), Some(String::new())), Edit::SetIntent(name("db"), Some(Intent::Stopped))] {
+        let mut cluster = with_slow_promotion();
+        cluster.edit(vec![edit]);
+        cluster.run_with_scores([9, 9, 5], 1);
+        assert!(cluster.log.iter().all(|line| !line.contains("stop db")), "{:?}", cluster.log);
+        cluster.mark_ready(&node("n2"), &Slot { service: name("db").role(), index: 0 });
+        cluster.run_with_scores([9, 9, 9], 2);
+        assert_eq!(cluster.replica_on("n2"), None);
+    }
+}
+
+#[test]
+fn forced_switchover_aborts_a_promotion() {
+    let mut cluster = with_slow_promotion();
+    let request = Switchover { service: name("db"), from: None, to: Some(node("n3")), is_forced: true };
+    cluster.direct(Directive::SwitchOver(request)).unwrap();
     cluster.run_with_scores([9, 9, 5], 1);
-    assert!(cluster.log.iter().all(|line| !line.contains("stop db")), "{:?}", cluster.log);
+    assert_eq!(cluster.take_promotions(), ["n3"]);
 }
