@@ -33,27 +33,43 @@ fn p1_switchover_is_refused_while_a_replica_fails_to_stop() {
     assert!(matches!(error, DirectiveError::RoleObstacle(text) if text.contains("n3 fails to stop")));
 }
 
-#[test]
-fn second_holder_follows_only_after_its_demotion() {
+fn with_two_holders() -> Cluster {
     let mut database = database(3);
     let Promotion::Replicas(role) = &mut database.promotion else { panic!("it has a role") };
     Arc::make_mut(role).placement.count = Count::Exactly(2);
     let mut cluster = Cluster::new(&NODES, vec![database]);
     cluster.run_with_scores([9, 9, 5], 5);
     cluster.take_log();
+    cluster
+}
+
+#[test]
+fn second_holder_follows_only_after_its_demotion() {
+    let mut cluster = with_two_holders();
     cluster.slow_stops.insert("db:promoted".into());
     drain(&mut cluster);
     cluster.run_with_scores([9, 9, 9], 2);
     assert!(cluster.log.iter().any(|line| line.starts_with("n1: stop db:promoted")), "{:?}", cluster.log);
     assert!(!cluster.log.contains(&"n1: follow".into()), "{:?}", cluster.log);
+}
 
-    // Its replica then runs on, while the successor catches up.
-    cluster.run_with_scores([9, 9, 5], 1);
-    let is_role = |(at, slot): &&(NodeName, Slot)| *at == node("n1") && slot.service.is_role();
-    let (at, role) = cluster.running.keys().find(is_role).unwrap().clone();
-    cluster.end_process(&at, &role, "demoted");
-    cluster.run_with_scores([9, 9, 5], 2);
-    assert!(cluster.replica_on("n1").is_some() && cluster.take_promotions().is_empty());
+#[test]
+fn p4_successor_of_one_of_two_holders_has_time_to_catch_up() {
+    for (seconds, number) in [(1, 0), (1, 1), (4, 0), (4, 1), (30, 0)] {
+        let mut cluster = with_two_holders();
+        cluster.direct(Directive::Restart(name("db"))).unwrap();
+        cluster.run_with_scores([9, 9, 9], seconds);
+        let holders: Vec<_> = cluster.running.keys().filter(|(_, slot)| slot.service.is_role()).cloned().collect();
+        let scores = NODES.map(|host| if holders.iter().any(|(at, _)| *at == node(host)) { 20 } else { 9 });
+        let (host, role) = &holders[number];
+        cluster.take_log();
+        cluster.slow_stops.insert("db:promoted".into());
+        cluster.edit(vec![Edit::Drain(host.clone(), Some(String::new()))]);
+        cluster.run_with_scores(scores, 1);
+        cluster.end_process(host, role, "demoted");
+        cluster.run_with_scores(scores, 3);
+        assert!(cluster.log.iter().all(|line| !line.contains("start db:promoted")), "{seconds} s: {:?}", cluster.log);
+    }
 }
 
 #[test]
