@@ -78,7 +78,7 @@ database_test_mariadb_with_gtids_skips_no_write() {
   cable n2 up
   power n2 on
   await says 'error 1236' q history
-  await says 'no usable score comes from n2' q status
+  await says 'no usable score comes from n2 .*error 1236' q status
   await mariadb_has n1 4
   await says ^0-3- mariadb n1 'select @@gtid_slave_pos'
   mariadb n1 'analyze table test.numbers'

@@ -289,6 +289,9 @@ database_test_redis_script_of_the_guide_stamps_only_its_primary() {
   on n1 redis-cli rename quorate:time saved
   (($(QUORATE_HAS_ROLE='' role score) >= score))
   on n1 redis-cli rename saved quorate:time
+  on n1 redis-cli config set appendonly no rdb-key-save-delay 600000000
+  on n1 redis-cli config set appendonly yes
+  QUORATE_HAS_ROLE='' exits 1 'not on its disk' role score
   on n1 redis-cli config set maxmemory 1
   role demote
   (($(role score) >> 31 > score >> 31))
@@ -296,4 +299,42 @@ database_test_redis_script_of_the_guide_stamps_only_its_primary() {
   on n1 redis-cli eval 'while true do end' 0 &
   await says BUSY on n1 redis-cli ping
   not on n1 timeout 2 sh "$R/redis-role" health
+}
+
+test_rollback_of_a_broken_definition_keeps_the_primary() {
+  local process
+  # definition [KEY=VALUE...]
+  definition() {
+    local promote=true score=echo requires='' nodes='instances = 3' "$@"
+    echo "services.broken = { command = ['false'], placement.every_member = true }
+      [services.db]
+      command = ['sleep', '9999']
+      requires = [$requires]
+      placement = { $nodes }
+      promoted = { promote = ['$promote'], demote = ['true'], score = ['$score', '1'], preferred = ['n1'] }" |
+      if [ -n "$requires" ]; then cat; else sed 1d; fi
+  }
+  roll_back() {
+    await promoted_node
+    q service rollback db
+    await says 'db .* 3/3 +ready +n1 .promoted' q service list
+    [ "$(on n1 pgrep -fx 'sleep 9999')" = "$process" ]
+  }
+  start_cluster
+  definition | apply
+  process=$(on n1 pgrep -fx 'sleep 9999')
+  definition promote=/missing | exits 10 halted apply
+  roll_back
+  definition score=/missing | exits 10 halted apply
+  await says 'its score command fails: .*/missing' q service show db
+  roll_back
+  definition "requires='broken'" | exits 10 halted apply
+  roll_back
+  definition "nodes=instances = 3, network = 'missing'" | exits 10 halted apply
+  roll_back
+  definition "nodes=instances = 1, preferred = ['n3'], only_preferred = true" | says 'could not hand over' apply
+  definition "nodes=instances = 3, preferred = ['n3'], only_preferred = true" | q service apply - --yes
+  REPLICAS=1 await promoted_on db n3
+  definition "nodes=instances = 1, preferred = ['n3'], only_preferred = true" | apply
+  REPLICAS=1 await promoted_on db n3
 }

@@ -41,6 +41,8 @@ pub struct RoleStatus<'a> {
     pub instances: Vec<&'a v1::ServiceInstance>,
     /// The running instances of the service, each with the token of its role.
     pub replicas: Vec<(&'a v1::Replica, Option<&'a v1::Token>)>,
+    /// The ready instances without a score that have a reason.
+    score_failures: Vec<&'a v1::ServiceInstance>,
     unplaced: Vec<&'a v1::UnplacedInstance>,
     /// The lost nodes that may still have the role.
     unfenced: Vec<&'a v1::NodeFencing>,
@@ -61,7 +63,14 @@ impl<'a> RoleStatus<'a> {
                 && node.instances.iter().any(|entry| entry.split('/').next() == Some(&name))
         };
         let with_score = service.promoted.as_ref().filter(|promoted| wanted == 1 && !promoted.score.is_empty());
+        let fails_to_score = |entry: &&v1::ServiceInstance| {
+            entry.service == service.name
+                && entry.state() == InstanceState::Ready
+                && !entry.reason.is_empty()
+                && replicas.clone().any(|replica| replica.node_name == entry.node_name && replica.score.is_none())
+        };
         Some(Self {
+            score_failures: recovery.instances.iter().filter(fails_to_score).collect(),
             service: &service.name,
             instances: recovery.instances.iter().filter(|entry| entry.service == name).collect(),
             replicas: replicas.map(|replica| (replica, role_token(replica, recovery))).collect(),
@@ -107,6 +116,13 @@ impl<'a> RoleStatus<'a> {
             || self.instances.iter().any(|entry| entry.wanted && is_failing(entry) || self.lacks_replica(entry))
     }
 
+    /// Returns the reason of a missing score in parentheses, preferably that of a holder; empty if none is known.
+    fn score_note(&self) -> String {
+        let holders = self.promoted_nodes();
+        let first = self.score_failures.iter().min_by_key(|entry| !holders.contains(&entry.node_name.as_str()));
+        first.map(|entry| format!(" ({}: {})", entry.node_name, entry.reason)).unwrap_or_default()
+    }
+
     /// Describes a role that could not move, since too few replicas have a score. The replicas on
     /// `excluded_node` do not count.
     pub fn missing_successor(&self, excluded_node: &str) -> Option<String> {
@@ -117,12 +133,14 @@ impl<'a> RoleStatus<'a> {
         if let Some((holder, _)) = self.replicas.iter().find(|(replica, _)| replica.promoted && replica.score.is_none())
         {
             return Some(format!(
-                "{} cannot switch over: its score command fails on {}",
-                self.service, holder.node_name
+                "{} cannot switch over: its score command fails on {}{}",
+                self.service,
+                holder.node_name,
+                self.score_note()
             ));
         }
         (self.is_complete() && !unfit.is_empty() && fit < needed).then(|| {
-            let (service, nodes) = (self.service, unfit.join(", "));
+            let (service, nodes) = (self.service, unfit.join(", ") + &self.score_note());
             format!(
                 "{service} cannot fail over: promoted.min_ready is {needed}, and no usable score comes from {nodes}"
             )
@@ -145,7 +163,8 @@ impl<'a> RoleStatus<'a> {
         let known = diagnosis.causes.len();
         for entry in &self.unplaced {
             let subject = if self.promoted_nodes().is_empty() { "no instance" } else { "no other instance" };
-            let text = format!("{subject} of {service} can be promoted: {}", describe_obstacles(entry));
+            let text =
+                format!("{subject} of {service} can be promoted: {}{}", describe_obstacles(entry), self.score_note());
             diagnosis.causes.push(cause(Some(entry.instance), None, text));
         }
         let has_candidate = self.replicas.iter().any(|(replica, _)| replica.score >= Some(0));

@@ -178,9 +178,9 @@ impl Unit {
     }
 
     pub(super) async fn report(&self, mut kind: ProcessEventKind) {
-        use ProcessEventKind::{CannotRun, Exited, Stuck, Unhealthy};
+        use ProcessEventKind::{CannotRun, Exited, ScoreFailure, Stuck, Unhealthy};
         // Reasons quote resource agents and checks, and go into the history.
-        if let Exited(reason) | Stuck(reason) | CannotRun(reason) | Unhealthy(reason) = &mut kind
+        if let Exited(reason) | Stuck(reason) | CannotRun(reason) | Unhealthy(reason) | ScoreFailure(reason) = &mut kind
             && let message = definition::message(&self.service)
             && !message.secrets.is_empty()
             && let Ok(Ok(values)) = spawn_blocking(move || secrets::read(&message)).await

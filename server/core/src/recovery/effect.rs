@@ -254,6 +254,8 @@ pub enum ProcessEventKind {
     HealthPending(bool),
     /// The score command of a replica has this result; none if it has failed.
     Score(Option<i64>),
+    /// The score command of a ready replica fails for this reason; empty if it works again.
+    ScoreFailure(String),
     /// A replica has handled [`ProcessOrder::Notify`].
     Notified,
     /// A replica has another role than the last promotion or demotion has left it in.

@@ -323,7 +323,16 @@ impl<'a> RecoveryGoal<'a> {
         }
         let is_final = |entry: &v1::Rollout| {
             let instances = || recovery.instances.iter().filter(|instance| instance.service == entry.service);
-            entry.halted && (instances().any(has_failed) || instances().all(|instance| !instance.wanted))
+            let lacks_requirement = |instance: &v1::ServiceInstance| {
+                instance.state() == InstanceState::Waiting
+                    && recovery.instances.iter().any(|other| {
+                        other.wanted && other.level < instance.level && other.state() == InstanceState::Failed
+                    })
+            };
+            entry.halted
+                && (instances().any(has_failed)
+                    || instances().any(lacks_requirement)
+                    || instances().all(|instance| !instance.wanted))
         };
         let is_relevant = |entry: &&v1::Rollout| {
             entry.halted

@@ -28,7 +28,7 @@ use super::{
     ApiError, MAX_ATTEMPTS, RecoveryRpc, rights,
     safeguards::{
         fence_wait_warnings, fencing_warning, group_warning, growth_warning, loss_timeout_warning,
-        lower_role_count_error, preference_warning, replica_warning, rolling_warning, shrink_warning,
+        lower_role_count_error, preference_warning, replica_warning, rolling_warning, shrink_error, shrink_warning,
         stop_timeout_warning, ticket_warning,
     },
 };
@@ -63,7 +63,9 @@ impl RecoveryRpc {
             let (mut edits, changes) = plan(catalog, &services, request.prune);
             rights::check_edits(&self.0, catalog, &edits)?;
             let changed = validate(catalog, &edits, max_loss_time)?;
-            if let Some(text) = services.values().find_map(|service| lower_role_count_error(catalog, service)) {
+            let role_error =
+                |service| lower_role_count_error(catalog, service).or_else(|| shrink_error(catalog, service));
+            if let Some(text) = services.values().find_map(role_error) {
                 return Err(ApiError::ServiceInvalid(text));
             }
             let fenced = changed.fenced_tickets();

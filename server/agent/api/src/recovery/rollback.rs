@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorate_agent_definition as definition;
 use quorate_core::{
     database::catalog::{Catalog, Edit},
-    types::ServiceName,
+    types::{ServiceName, service::Service},
 };
 use quorate_proto::v1::{ApplyServicesRequest, InstanceState, Shift};
 
@@ -41,7 +41,14 @@ impl RecoveryRpc {
         let ready = instances.iter().filter(|instance| instance.state() == InstanceState::Ready);
         let versions: BTreeSet<_> = ready.map(|instance| (instance.service.as_str(), instance.version)).collect();
         retained.retain(|old| versions.contains(&(old.name.as_str(), old.version)));
-        edits.extend(retained.into_iter().map(Edit::KeepPrevious));
+        for old in retained {
+            // An update in place keeps the present version, so the instances with the previous one would restart.
+            let restores = |edit: &&mut Edit| matches!(edit, Edit::UpdateInPlace(new) if new.name == old.name && is_restored(&old, new));
+            match edits.iter_mut().find(restores) {
+                Some(edit) => *edit = Edit::Revert(old),
+                None => edits.push(Edit::KeepPrevious(old)),
+            }
+        }
         Ok(())
     }
 
@@ -81,6 +88,11 @@ fn ends_service(catalog: &Catalog, shift: &Shift) -> bool {
     !shift.from_node.is_empty() && shift.to_node.is_empty() && service.is_some_and(|service| service.is_single())
 }
 
+/// Returns whether the instances of a previous definition can count as those of a new one.
+fn is_restored(previous: &Service, new: &Service) -> bool {
+    previous.version != 0 && !previous.task && definition::message(previous) == definition::message(new)
+}
+
 /// Makes a rollback keep the instances that still run the previous definition (U8).
 fn reuse_version(catalog: &Catalog, edit: &mut Edit) {
     let keeps_version = matches!(edit, Edit::UpdateInPlace(_));
@@ -88,9 +100,7 @@ fn reuse_version(catalog: &Catalog, edit: &mut Edit) {
         && let Some(previous) = catalog.previous.get(&service.name)
         && (!keeps_version
             || catalog.services.get(&service.name).is_some_and(|current| current.version == previous.version))
-        && previous.version != 0
-        && !previous.task
-        && definition::message(previous) == definition::message(service)
+        && is_restored(previous, service)
     {
         *edit = Edit::Revert(previous.clone());
     }

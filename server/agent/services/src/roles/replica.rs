@@ -53,7 +53,13 @@ impl ReplicaTask {
 impl Replica {
     async fn run(mut self, mut orders: mpsc::UnboundedReceiver<ReplicaOrder>, mut is_ready: bool) {
         let (mut interval, mut checked_at) = (None, Instant::now());
+        let mut reported_failure = None;
         loop {
+            let failure = self.failures.get(&Action::Score).map(|why| format!("its score command fails: {why}"));
+            if is_ready && failure != reported_failure {
+                self.unit.report(ProcessEventKind::ScoreFailure(failure.clone().unwrap_or_default())).await;
+                reported_failure = failure;
+            }
             let order = tokio::select! {
                 order = orders.recv() => order,
                 () = sleep_until(checked_at + interval.unwrap_or_default()), if is_ready && interval.is_some() => {

@@ -72,7 +72,10 @@ impl Member {
             kind @ (ProcessEventKind::Score(_) | ProcessEventKind::Notified | ProcessEventKind::WrongRole(_)) => {
                 self.on_replica_event(now, &ProcessEvent { slot, run, kind }, out);
             }
-            kind => {
+            mut kind => {
+                if let ProcessEventKind::Exited(reason) = &mut kind {
+                    reason.extend(self.role_change_note(&slot));
+                }
                 let has_ended = matches!(kind, ProcessEventKind::Exited(_) | ProcessEventKind::RightExpired);
                 self.on_run_event(now, ProcessEvent { slot, run, kind }, out);
                 if has_ended {
@@ -123,6 +126,11 @@ impl Member {
                 if matches!(unit.state, State::Starting(_)) {
                     unit.set_reason(&reason);
                     unit.unready_reason = unit.reason.clone();
+                }
+            }
+            ProcessEventKind::ScoreFailure(reason) => {
+                if unit.state == State::Ready {
+                    unit.set_reason(&reason);
                 }
             }
             ProcessEventKind::Degraded(reason) => {

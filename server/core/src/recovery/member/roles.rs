@@ -64,10 +64,29 @@ impl Member {
             promoted.remove(self.name());
             // A resource agent learns the promoted nodes in its `start`. A program is told when it is ready.
             let follows = Some(if is_program(&service) { BTreeSet::new() } else { promoted.clone() });
-            self.units.get_mut(slot)?.replica = ReplicaReport { follows, ..ReplicaReport::default() };
+            let unit = self.units.get_mut(slot)?;
+            unit.replica = ReplicaReport { follows, ..ReplicaReport::default() };
+            if unit.tries == 0 {
+                self.forget_failed_promotions(&role.name);
+            }
             return Some(promoted);
         }
         Some(BTreeSet::new())
+    }
+
+    /// Clears the failures of a role after a planned start of its replica, which may have removed their cause.
+    fn forget_failed_promotions(&mut self, role: &ServiceName) {
+        for (slot, unit) in self.units.range_mut(Slot::all_of(role)).filter(|(_, unit)| unit.tries > 0) {
+            (unit.tries, unit.late, unit.state) = (0, false, State::Waiting);
+            unit.set_reason("");
+            self.dirty.insert(slot.clone());
+        }
+    }
+
+    /// Returns the text to append to the end of a replica whose role changes. The role may have killed it.
+    pub(super) fn role_change_note(&self, slot: &Slot) -> Option<&'static str> {
+        let (_, role) = self.live_unit(&self.units.get(slot)?.service.role()?.name)?;
+        (role.state != State::Ready).then_some(", in a change of its role; a late promotion or demotion kills it")
     }
 
     /// Handles a score, the end of a notification, or a wrong role.

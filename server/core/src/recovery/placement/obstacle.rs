@@ -166,7 +166,7 @@ impl Placer<'_> {
             return Some(Obstacle::Site(reason.clone()));
         }
         if let Some(obstacle) = self.unmet_need(service, host)
-            && !(is_former_host && matches!(obstacle, Obstacle::Label(_)))
+            && !(is_former_host && matches!(obstacle, Obstacle::Label(_) | Obstacle::NoNetwork(_)))
         {
             return Some(obstacle);
         }

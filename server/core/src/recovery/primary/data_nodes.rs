@@ -120,9 +120,13 @@ impl Primary {
             || target.is_some() && self.score(replicas, rules, node) >= target
     }
 
+    /// Returns whether a definition allows a node, and the node has its labels and its network.
     pub(super) fn is_selected(&self, Service { placement, .. }: &Service, node: &NodeName) -> bool {
-        let labels = self.members.get(node).map(|member| &member.host.labels);
-        placement.allows(node) && labels.is_none_or(|labels| placement.selector.iter().all(|of| labels.contains(of)))
+        placement.allows(node)
+            && self.members.get(node).is_none_or(|member| {
+                placement.selector.iter().all(|label| member.host.labels.contains(label))
+                    && placement.network.iter().all(|name| member.host.networks.contains_key(name))
+            })
     }
 
     /// Returns the next change of the attributes. A node is added when its replica is ready, a replacement without its id

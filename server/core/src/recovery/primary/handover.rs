@@ -34,12 +34,18 @@ impl Primary {
                 && !self.promoted_nodes(&role.name).contains(node)
         };
         let Some(role) = role.filter(is_demoted) else { return false };
+        // A restart could give it the definition with which the others fail.
+        let awaits_retries = self.single_role_with_score(&role.name).is_some()
+            && !self.must_evacuate(&self.members[node])
+            && !self.fails_to_promote(&role.name, node)
+            && !self.fails_elsewhere(&role.name, node);
         of_service(&self.placement.units, &role.name).any(|(slot, at)| {
-            let is_first_attempt = self.unit(slot, at).is_none_or(|unit| !unit.late && unit.state != UnitState::Ready);
+            let is_pending =
+                self.unit(slot, at).is_none_or(|unit| (awaits_retries || !unit.late) && unit.state != UnitState::Ready);
             // With fencing, the duties of the services beside the role outlast them for a moment.
             let mut conflicts = self.conflicts(role, slot, at);
             let awaits_group = conflicts.any(|old| self.catalog.is_same_or_later_member(&old.slot.service, &role.name));
-            at != node && is_first_attempt && (awaits_group || self.may_start(role, slot, at, ending))
+            at != node && is_pending && (awaits_group || self.may_start(role, slot, at, ending))
         })
     }
 
@@ -55,13 +61,21 @@ impl Primary {
         single.as_role().filter(|(_, rules)| rules.has_score_command)
     }
 
-    /// Returns whether other replicas have the data of the one on a node, and all of them keep failing to promote.
+    /// Returns whether a role has used up its tries on a node.
+    fn fails_to_promote(&self, role: &ServiceName, node: &NodeName) -> bool {
+        let tries = self.catalog.services.get(role).map_or(0, |role| role.restart.tries);
+        self.members[node].units.range(Slot::all_of(role)).any(|(_, unit)| unit.late && unit.tries > tries)
+    }
+
+    /// Returns whether the replica on a node has all data, and all others that have it keep failing to promote.
     pub(super) fn fails_elsewhere(&self, role: &ServiceName, node: &NodeName) -> bool {
         let Some((replicas, rules)) = self.single_role_with_score(role) else { return false };
         let score = |node: &NodeName| self.score(replicas, rules, node);
         let failed: BTreeSet<_> = self.units_in(role, &[UnitState::Failed]).map(|(_, at)| at).collect();
         let mut successors = self.members.keys().filter(|other| *other != node && score(other) >= score(node));
-        failed.iter().any(|other| *other != node) && successors.all(|other| failed.contains(other))
+        (self.may_have_last_write(replicas, node) || successors.clone().all(|other| score(other) == score(node)))
+            && failed.iter().any(|other| *other != node)
+            && successors.all(|other| failed.contains(other))
     }
 
     /// Keeps the best replicas from stopping without a handover, as under a new primary. Returns whether there are any.
@@ -125,8 +139,12 @@ impl Primary {
         let has_data = |other: &NodeName| {
             other != node && handover.score.is_some() && self.score(replicas, rules, other) >= handover.score
         };
+        let is_broken =
+            || self.fails_to_promote(role, node) || !was_promoted(node) && self.score(replicas, rules, node).is_none();
         self.unit(slot, node).is_some_and(|unit| unit.state == UnitState::Ready)
             && !self.due_units(&handover.replica).is_empty()
+            // A restart in place keeps the data, and may repair the replica.
+            && !(is_broken() && self.placement.units.contains(&handover.replica))
             && self.promoted_nodes(role).iter().all(|holder| holder == node)
             && !self.must_evacuate(&self.members[node])
             && self.awaited_node(role, replicas).is_none_or(|awaited| awaited == *node)
@@ -198,12 +216,16 @@ impl Primary {
             let service = self.catalog.services.get(replicas).filter(|service| !service.is_single());
             let Some((service, holder)) = service.zip(self.ready_node(&role.name)) else { continue };
             if !self.is_selected(service, holder)
-                && self.members.keys().any(|node| !self.is_excluded(replicas, node))
+                && (self.members.keys().any(|node| !self.is_excluded(replicas, node)) || self.suits_no_node(service))
                 && self.active_nodes(replicas).iter().all(|node| self.is_excluded(replicas, node))
             {
                 self.keep_replica(facts, replicas, holder);
             }
         }
+    }
+
+    pub(super) fn suits_no_node(&self, service: &Service) -> bool {
+        self.members.keys().all(|node| !self.is_selected(service, node))
     }
 
     /// Places a replica and its requirements on a node, whatever their definitions select.

@@ -251,7 +251,8 @@ impl Primary {
         // A definition that suits no node must not end one instance after the other (U9).
         if self.placement.unplaced.contains_key(&first.0)
             && !self.catalog.drained.contains_key(&first.1)
-            && of_service(&self.placement.units, &service.name).next().is_none()
+            && (of_service(&self.placement.units, &service.name).next().is_none()
+                || service.role().is_some() && self.suits_no_node(service))
         {
             (must_wait, failure) = (true, Some(first.0.clone()));
         }
@@ -271,10 +272,7 @@ impl Primary {
     /// Returns whether a ready instance must end for a reason that can wait.
     fn is_due(&self, service: &Service, unit: &UnitReport, node: &NodeName) -> bool {
         let (at, is_drained) = ((unit.slot.clone(), node.clone()), self.catalog.drained.contains_key(node));
-        let (host, placement) = (&self.members[node].host, &service.placement);
-        let suits = placement.allows(node)
-            && placement.selector.iter().all(|label| host.labels.contains(label))
-            && placement.network.iter().all(|name| host.networks.contains_key(name));
+        let suits = self.is_selected(service, node);
         if unit.state != UnitState::Ready
             || self.is_current(unit) && !is_drained && suits && !self.leaves_for_failback(service, &at)
             // An instance that comes out of maintenance may not hold its name yet.

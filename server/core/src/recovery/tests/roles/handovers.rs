@@ -296,6 +296,7 @@ fn u9_role_returns_if_no_other_replica_can_be_promoted() {
     drain(&mut cluster);
     cluster.run_with_scores([9, 9, 9], 30);
     let log = cluster.take_log();
+    assert!(!log.contains(&alloc::format!("n1: stop {}", cluster.replica_on("n1").unwrap())), "{log:?}");
     cluster.fails.clear();
     cluster.run_with_scores([9, 9, 9], 30);
     assert_eq!((cluster.host("vip").as_deref(), cluster.take_log()), (Some("n1"), vec![]), "{log:?}");
@@ -388,4 +389,28 @@ fn p4_failover_waits_for_a_better_replica_in_maintenance() {
         cluster.run_with_scores([0, score, 9], 20);
         assert_eq!(cluster.take_promotions(), winners[1]);
     }
+}
+
+#[test]
+fn u9_definition_that_suits_no_node_demotes_nobody() {
+    for edit in [Edit::Put, Edit::UpdateInPlace] {
+        let (mut cluster, mut database) = (Cluster::with_role(), database(3));
+        (database.placement.preferred, database.placement.only_preferred) = (vec![node("n9")], true);
+        cluster.edit(vec![edit(database.into())]);
+        cluster.run_with_scores([9, 9, 9], 20);
+        assert!(cluster.log.iter().all(|line| !line.contains("stop")), "{:?}", cluster.log);
+    }
+}
+
+#[test]
+fn new_definition_reaches_a_restarted_holder_whose_score_fails() {
+    let mut cluster = Cluster::with_role();
+    cluster.edit(vec![Edit::Put(database(3).into())]);
+    cluster.run_with_scores([9, FAILS, FAILS], 20);
+    crash(&mut cluster);
+    cluster.run_with_scores([FAILS; 3], 20);
+    cluster.take_log();
+    cluster.edit(vec![Edit::Put(database(3).into())]);
+    cluster.run_with_scores([FAILS; 3], 20);
+    assert_eq!(cluster.log.iter().filter(|line| line.contains("start db")).count(), 3, "{:?}", cluster.log);
 }

@@ -230,3 +230,22 @@ fn forced_switchover_aborts_a_promotion() {
     cluster.run_with_scores([9, 9, 5], 1);
     assert_eq!(cluster.take_promotions(), ["n3"]);
 }
+
+#[test]
+fn restart_or_new_definition_repairs_a_promotion_that_fails_everywhere() {
+    for (is_restart, scores) in [(true, [9, 9, 9]), (false, [9, 9, 9]), (true, [9, 5, 5]), (false, [9, 5, 5])] {
+        let mut cluster = Cluster::with_role();
+        cluster.fails.extend(NODES.map(|host| (node(host), "db:promoted".into())));
+        crash(&mut cluster);
+        cluster.run_with_scores(scores, 100);
+        cluster.fails.clear();
+        cluster.take_log();
+        if is_restart {
+            cluster.direct(Directive::Restart(name("db"))).unwrap();
+        } else {
+            cluster.edit(vec![Edit::Put(database(3).into())]);
+        }
+        cluster.run_with_scores(scores, 2);
+        assert_eq!(cluster.host("vip").as_deref(), Some("n1"), "{scores:?}: {:?}", cluster.log);
+    }
+}

@@ -37,6 +37,7 @@ enum Step {
     ShutDown,
     PowerFailure,
     SlowPromotion,
+    FailPromotion(usize),
     Colocate,
     Everywhere,
 }
@@ -77,6 +78,8 @@ fn draw(seed: u32) -> Vec<Step> {
             Step::ShutDown,
             Step::PowerFailure,
             Step::SlowPromotion,
+            Step::FailPromotion(host),
+            Step::FailPromotion(below(3)),
             Step::Colocate,
             Step::Everywhere,
         ];
@@ -136,7 +139,9 @@ impl Run {
     fn check_promotions(&mut self) -> Result<(), String> {
         for line in self.cluster.take_log() {
             self.history.push(format!("{} {line}", self.ticks));
-            if let Some(host) = HOSTS.iter().position(|host| line.strip_suffix(": start db:promoted") == Some(host)) {
+            if let Some(host) = HOSTS.iter().position(|host| line.strip_suffix(": start db:promoted") == Some(host))
+                && !self.cluster.fails.contains(&(node(HOSTS[host]), "db:promoted".into()))
+            {
                 if self.positions[host] < self.confirmed.unwrap_or(self.positions[self.source]) {
                     return Err(format!("writes are lost: {:?}", self.positions));
                 }
@@ -271,6 +276,7 @@ impl Run {
             }
             Step::PowerFailure => power_failure(&mut self.cluster),
             Step::SlowPromotion => self.cluster.hangs.extend(HOSTS.map(|host| (node(host), "db:promoted".into()))),
+            Step::FailPromotion(host) => drop(self.cluster.fails.insert((node(HOSTS[host]), "db:promoted".into()))),
             Step::Transition => self.cluster.run_transition(),
             Step::ShutDown if self.cluster.direct(Directive::ShutDown).is_ok() => {
                 self.play(Step::Wait(20))?;
@@ -295,6 +301,8 @@ impl Run {
             }
             self.cluster.edit(vec![Edit::Drain(node(HOSTS[host]), None)]);
         }
+        self.check_promotions()?;
+        self.cluster.fails.clear();
         (self.is_lagging, self.database.placement.only_preferred) = ([false; 4], false);
         self.play(Step::Scale(3))?;
         self.await_address()?;
@@ -417,4 +425,18 @@ fn p4_known_sequences_lose_no_write() {
         ],
     ];
     sequences.into_iter().for_each(check);
+}
+
+#[test]
+fn p4_changes_lose_no_write_while_the_best_replica_fails_to_promote() {
+    use Step::*;
+    let former_holder =
+        vec![Lag(1), Lag(2), Wait(30), FailPromotion(0), Crash(1), SwitchOver(2), Wait(200), SlowStart(0)];
+    let after_power_failure = vec![Lag(1), Lag(2), Wait(30), FailPromotion(0), PowerFailure, Wait(200), SlowStart(0)];
+    let successor = vec![Lag(2), Synchronize, Wait(80), FailPromotion(1), Power(0), Wait(200), SlowStart(1)];
+    for start in [former_holder, after_power_failure, successor] {
+        for change in [Restart, RestartDisk, Drain(0), Drain(1), Drain(2), Scale(2)] {
+            check([start.clone(), vec![change]].concat());
+        }
+    }
 }
