@@ -142,3 +142,31 @@ slow_test_postgres_with_a_full_disk_gives_up_its_role() {
   await sql "$(promoted_node)" 'insert into t select generate_series(2, 1000)'
   says '^1$' sql "$(promoted_node)" 'select min(i) from t'
 }
+
+slow_test_postgres_is_rewound_with_a_long_log_and_read_only_files() {
+  local node old
+  export AWAIT_SECONDS=180
+  load_example quorate
+  prepare_machines
+  create_database
+  sed -i '$a wal_keep_size = 32MB' "$R"/n?.disk/var/lib/postgresql/node.conf
+  start_cluster
+  define_services
+  await is_settled
+  old=$(promoted_node)
+  for node in n1 n2 n3; do install -o postgres -m 400 /dev/stdin "$R/$node.disk$DATA/server.key" <<<key; done
+  touch "$R/$old.disk$DATA/foreign"
+  sql "$old" checkpoint
+  for _ in {1..6}; do await sql "$old" 'create table if not exists t (i int); insert into t values (0); select pg_switch_wal()'; done
+  lose "$old"
+  AT=$(others "$old" | sed -n 1p) && export AT
+  REPLICAS=2 await promoted_on pg "n[^${old#n}]"
+  await sql "$(promoted_node)" "alter system set wal_keep_size = '1GB'"
+  sql "$(promoted_node)" 'select pg_reload_conf()'
+  await sql "$(promoted_node)" 'insert into t values (1)'
+  cable "$old" up
+  power "$old" on
+  await says 'cannot overwrite .*/foreign' q service why pg
+  rm "$R/$old.disk$DATA/foreign"
+  await says '^1$' sql "$old" 'select max(i) from t'
+}
