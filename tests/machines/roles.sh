@@ -338,3 +338,23 @@ test_rollback_of_a_broken_definition_keeps_the_primary() {
   definition "nodes=instances = 1, preferred = ['n3'], only_preferred = true" | apply
   REPLICAS=1 await promoted_on db n3
 }
+
+test_renamed_service_is_not_promoted_beside_the_old_one() {
+  definition() {
+    echo "[services.$1]
+      command = ['sleep', 'infinity']
+      placement.instances = 3
+      promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'], preferred = ['n1'] }"
+  }
+  start_cluster
+  definition old | apply
+  definition new | says 'could be promoted beside old' q service apply - --yes --prune
+  q maintenance on --node n1 --reason test
+  q service remove old --yes
+  definition new | says 'removed service old.* still runs' apply
+  q maintenance off --node n1 --yes
+  await is '.recovery.instances == []' recovery
+  definition new >"$R/new.toml"
+  await q service apply "$R/new.toml" --yes
+  await promoted_on new .
+}

@@ -27,9 +27,8 @@ use quorate_proto::{
 use super::{
     ApiError, MAX_ATTEMPTS, RecoveryRpc, rights,
     safeguards::{
-        fence_wait_warnings, fencing_warning, group_warning, growth_warning, loss_timeout_warning,
-        lower_role_count_error, preference_warning, replica_warning, rolling_warning, shrink_error, shrink_warning,
-        stop_timeout_warning, ticket_warning,
+        fence_wait_warnings, fencing_warning, group_warning, growth_warning, loss_timeout_warning, preference_warning,
+        replica_warning, rolling_warning, shrink_warning, stop_timeout_warning, ticket_warning,
     },
 };
 
@@ -63,11 +62,7 @@ impl RecoveryRpc {
             let (mut edits, changes) = plan(catalog, &services, request.prune);
             rights::check_edits(&self.0, catalog, &edits)?;
             let changed = validate(catalog, &edits, max_loss_time)?;
-            let role_error =
-                |service| lower_role_count_error(catalog, service).or_else(|| shrink_error(catalog, service));
-            if let Some(text) = services.values().find_map(role_error) {
-                return Err(ApiError::ServiceInvalid(text));
-            }
+            self.check_roles(catalog, &changed, request.dry_run).await?;
             let fenced = changed.fenced_tickets();
             let newly_fenced: Vec<_> = fenced.difference(&catalog.fenced_tickets()).map(ToString::to_string).collect();
             if !newly_fenced.is_empty() {

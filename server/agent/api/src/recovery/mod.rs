@@ -6,6 +6,7 @@ mod output;
 mod participate;
 mod redaction;
 mod rights;
+mod role_changes;
 mod rollback;
 mod safeguards;
 mod storage;

@@ -6,7 +6,6 @@ use quorate_agent_definition as definition;
 use quorate_core::{
     database::{
         Database,
-        attributes::AttributeKey,
         catalog::{Catalog, Edit},
         fencing::{FenceChange, format_names},
     },
@@ -236,30 +235,6 @@ pub(super) fn loss_timeout_warning(_: &Catalog, after: &Catalog, service: &Servi
             "service {}: a node without quorum kills it after {:?}, and it must then replay its log; set loss_timeout",
             service.name, service.loss_timeout
         )
-    })
-}
-
-/// Returns an error if a running service with scores gets fewer promoted instances. Nobody would compare their data.
-pub(super) fn lower_role_count_error(before: &Catalog, service: &Service) -> Option<String> {
-    let (name, role) = (&service.name, service.role()?);
-    let counts = (before.services.get(name)?.role()?.placement.count, role.placement.count);
-    let is_lower = matches!(counts, (Count::Exactly(old), Count::Exactly(new)) if new < old);
-    (is_lower && before.is_wanted(name) && role.as_role()?.1.has_score_command).then(|| {
-        format!("service {name}: a lower promoted.count can demote the instance with the most data; first run `quorate service stop {name} --wait`")
-    })
-}
-
-/// Returns an error if a service loses instances, and with them perhaps the node of its primary. The successor may have
-/// to restart under another number, so it could not take over first.
-pub(super) fn shrink_error(before: &Catalog, service: &Service) -> Option<String> {
-    let (name, new, old) = (&service.name, &service.placement, &before.services.get(&service.name)?.placement);
-    let record = before.attributes.value(&AttributeKey::handover(&service.role()?.name))?;
-    let holder = NodeName::new(record.split(' ').next()?).ok()?;
-    let is_lower = matches!((old.count, new.count), (Count::Exactly(old), Count::Exactly(new)) if new < old);
-    let may_leave =
-        old.allows(&holder) && !new.allows(&holder) || new.selector.iter().any(|label| !old.selector.contains(label));
-    (is_lower && may_leave && before.is_wanted(name)).then(|| {
-        format!("service {name}: its primary on {holder} could not hand over; change its nodes first, and lower placement.instances afterwards")
     })
 }
 

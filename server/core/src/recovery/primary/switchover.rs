@@ -97,11 +97,11 @@ impl Primary {
         self.roles.switchovers.retain(|slot, _| !over.contains(slot));
     }
 
-    /// Returns whether a role waits for the restart of its last holder, as after a failed demotion.
+    /// Returns whether a role waits for the restart or the score of its last holder, as after a failed demotion.
     fn awaits_restart(&self, role: &ServiceName) -> bool {
-        let found = self.single_role_with_score(role).zip(self.roles.suspensions.get(role));
-        found.is_some_and(|((replicas, _), node)| {
-            !self.active_nodes(replicas).contains(node) && self.awaited_node(role, replicas).is_some()
+        let Some((replicas, _)) = self.single_role_with_score(role) else { return false };
+        self.awaited_node(role, replicas).is_some_and(|node| {
+            self.roles.suspensions.contains_key(role) || self.active_nodes(replicas).contains(&node)
         })
     }
 

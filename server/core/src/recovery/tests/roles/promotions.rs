@@ -249,3 +249,23 @@ fn restart_or_new_definition_repairs_a_promotion_that_fails_everywhere() {
         assert_eq!(cluster.host("vip").as_deref(), Some("n1"), "{scores:?}: {:?}", cluster.log);
     }
 }
+
+#[test]
+fn switchover_outlasts_the_kill_after_a_late_demotion() {
+    for (last_score, is_unhealthy) in [(9, false), (9, true), (FAILS, false), (FAILS, true)] {
+        let mut cluster = Cluster::with_role();
+        cluster.slow_stops.insert("db:promoted".into());
+        let request = Switchover { service: name("db"), from: None, to: Some(node("n2")), is_forced: false };
+        cluster.direct(Directive::SwitchOver(request)).unwrap();
+        cluster.run_with_scores([last_score, 9, 9], 1);
+        if is_unhealthy {
+            let replica = cluster.replica_on("n1").unwrap();
+            cluster.report_fact(&node("n1"), &replica, ProcessEventKind::Unhealthy("killed".into()));
+        } else {
+            crash(&mut cluster);
+        }
+        cluster.end_process(&node("n1"), &Slot { service: name("db").role(), index: 0 }, "killed");
+        cluster.run_with_scores([9, 9, 9], 3);
+        assert_eq!(cluster.take_promotions(), ["n2"], "{last_score} {is_unhealthy}");
+    }
+}
