@@ -358,3 +358,19 @@ test_renamed_service_is_not_promoted_beside_the_old_one() {
   await q service apply "$R/new.toml" --yes
   await promoted_on new .
 }
+
+test_wait_for_lagging_replicas_is_explained() {
+  definition() {
+    echo "[services.db]
+      command = ['sleep', 'infinity']
+      placement.$1
+      promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'hostname | grep -c n1; true'] }"
+  }
+  start_cluster
+  definition instances=3 | apply
+  exits 10 halted q service restart db --wait=90s
+  await promoted_on db n1
+  await says '! the rolling change of db has halted' q status
+  await says 'no other instance has its data' q service why db
+  definition every_member=true | says 'yet to hand over' apply
+}

@@ -38,10 +38,16 @@ pub struct Diagnosis {
 pub fn diagnose(name: &str, services: &[v1::DefinedService], recovery: &v1::Recovery) -> Option<Diagnosis> {
     let defined = services.iter().find(|service| name_of(service) == name)?;
     let status = ServiceStatus::new(defined, recovery);
-    let mut diagnosis = Diagnosis { is_running: status.is_running(), causes: Vec::new(), advice: Vec::new() };
+    // A restart that has halted at a handover leaves all instances ready.
+    let halt = status.rollout.filter(|rollout| rollout.halted && status.role.is_some() && status.is_running());
+    let is_running = status.is_running() && halt.is_none();
+    let mut diagnosis = Diagnosis { is_running, causes: Vec::new(), advice: Vec::new() };
     if !diagnosis.is_running {
         add_causes(&status, services, recovery, &mut BTreeSet::from([name]), &mut diagnosis);
     }
+    let is_queued =
+        |entry: &&&v1::ServiceInstance| halt.is_some_and(|halt| halt.queued_nodes.contains(&entry.node_name));
+    diagnosis.causes.extend(status.instances.iter().filter(is_queued).map(|entry| instance_cause(entry, &status)));
     Some(diagnosis)
 }
 
@@ -130,6 +136,10 @@ fn add_causes<'a>(
         diagnosis.advice.push("quorate fence list".to_owned());
     }
     if let Some(role) = status.role.as_ref().filter(|_| status.ready > 0) {
+        if role.has_problem() && role.instances.is_empty() && !status.unplaced.is_empty() {
+            let drained = recovery.nodes.iter().filter(|node| node.drained);
+            diagnosis.advice.extend(drained.map(|node| format!("quorate undrain {}", node.node_name)));
+        }
         role.add_causes(diagnosis);
     }
     diagnosis.causes.extend(status.rollout.map(|entry| cause("rollout", describe_rollout(entry))));

@@ -19,8 +19,11 @@ impl RecoveryRpc {
         after: &Catalog,
         is_dry_run: bool,
     ) -> Result<(), ApiError> {
-        let error =
-            |service: &Service| lower_role_count_error(before, service).or_else(|| shrink_error(before, service));
+        let error = |service: &Service| {
+            lower_role_count_error(before, service)
+                .or_else(|| shrink_error(before, service))
+                .or_else(|| renumbering_error(before, service))
+        };
         if let Some(text) = after.definitions().find_map(|service| error(service)) {
             return Err(ApiError::ServiceInvalid(text));
         }
@@ -74,5 +77,14 @@ fn shrink_error(before: &Catalog, service: &Service) -> Option<String> {
         old.allows(&holder) && !new.allows(&holder) || new.selector.iter().any(|label| !old.selector.contains(label));
     (is_lower && may_leave && before.is_wanted(name)).then(|| {
         format!("service {name}: its primary on {holder} could not hand over; change its nodes first, and lower placement.instances afterwards")
+    })
+}
+
+/// Returns an error if all instances would get other numbers while the primary has to keep its own.
+fn renumbering_error(before: &Catalog, service: &Service) -> Option<String> {
+    let (name, old) = (&service.name, before.services.get(&service.name)?);
+    let holder = before.attributes.value(&AttributeKey::handover(&service.role()?.name))?.strip_suffix(" handover")?;
+    (old.is_exclusive() != service.is_exclusive() && before.is_wanted(name)).then(|| {
+        format!("service {name}: its primary on {holder} has yet to hand over; change placement.every_member afterwards, or stop the service")
     })
 }

@@ -259,8 +259,14 @@ impl Primary {
         let hold = |(_, node): &(Slot, NodeName)| blocked.get(&(&service.name, node.clone()));
         let next = due.iter().find(|unit| !must_wait && hold(unit).is_none());
         let failure = if must_wait { failure } else { hold(first).cloned().flatten() };
-        // An order to stop may be in flight, so a turn is never revoked.
-        match due.iter().find(|unit| self.rollouts.turns.contains(*unit)).or(next) {
+        // An order to stop may be in flight, so a turn is not revoked. A replica that has its role back has no such order,
+        // and lets a change pass that may repair the others.
+        let yields = |unit: &(Slot, NodeName)| {
+            next.is_some_and(|next| next != unit)
+                && self.is_retained(unit)
+                && service.role().is_some_and(|role| self.ready_node(&role.name) == Some(&unit.1))
+        };
+        match due.iter().find(|unit| self.rollouts.turns.contains(*unit) && !yields(unit)).or(next) {
             Some(turn) => {
                 rollouts.queued.remove(turn);
                 rollouts.turns.insert(turn.clone());

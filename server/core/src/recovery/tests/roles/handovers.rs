@@ -414,3 +414,17 @@ fn new_definition_reaches_a_restarted_holder_whose_score_fails() {
     cluster.run_with_scores([FAILS; 3], 20);
     assert_eq!(cluster.log.iter().filter(|line| line.contains("start db")).count(), 3, "{:?}", cluster.log);
 }
+
+#[test]
+fn new_definition_reaches_the_replicas_while_a_handover_waits() {
+    let mut cluster = Cluster::with_role();
+    drain(&mut cluster);
+    cluster.run_with_scores([9, 5, 5], 20);
+    cluster.take_log();
+    cluster.edit(vec![Edit::Put(database(3).into())]);
+    cluster.run_with_scores([9, 5, 5], 20);
+    let stops: Vec<_> = cluster.log.iter().filter_map(|line| Some(line.split_once(": stop")?.0)).collect();
+    assert_eq!(stops, ["n2", "n3"]);
+    cluster.run_with_scores([9, 9, 5], 10);
+    assert_eq!((cluster.host("vip").as_deref(), cluster.replica_on("n1")), (Some("n2"), None));
+}
