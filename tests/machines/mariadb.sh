@@ -16,11 +16,13 @@ create_mariadb() {
   own_folder /var/log/mysql mysql
   printf '%s\n' '[mysqld]' innodb_log_file_size=8M >"$R/small.cnf"
   printf '%s\n' 'flush privileges;' 'create database quorate;' "grant all on *.* to repl@"{"'%'",localhost}" identified by 'secret';" >"$R/users.sql"
-  mariadb-install-db --defaults-file="$R/small.cnf" --user=mysql --datadir="$R/mysql" --skip-name-resolve \
+  # The names of temporary tables come from process ids, which repeat in each namespace.
+  install -d -o mysql "$R/temporary"
+  TMPDIR=$R/temporary mariadb-install-db --defaults-file="$R/small.cnf" --user=mysql --datadir="$R/mysql" --skip-name-resolve \
     --extra-file="$R/users.sql" >>"$R/trace"
   for node in n1 n2 n3; do
     cp -a "$R/mysql/." "$R/$node.disk/var/lib/mysql"
-    printf '%s\n' "server_id=${node#n}" log_bin read_only skip_name_resolve | cat "$R/small.cnf" - >"$R/$node.disk/var/lib/mysql/node.cnf"
+    printf '%s\n' "server_id=${node#n}" log_bin read_only skip_name_resolve tmpdir=/dev/shm | cat "$R/small.cnf" - >"$R/$node.disk/var/lib/mysql/node.cnf"
   done
 }
 
@@ -91,6 +93,7 @@ database_test_mariadb_keeps_writes_across_restarts() {
 
   # Only the relay logs have a row when the replicas crash.
   for node in n2 n3; do mariadb $node 'stop slave sql_thread'; done
+  mariadb n1 'create table test.other (n int); flush logs'
   mariadb_write n1 2
   for node in n2 n3; do await says "^$(($(on n1 "$R/mariadb-role" score) - 1))$" on $node "$R/mariadb-role" score; done
   for node in n1 n2 n3; do power $node off; done
@@ -113,4 +116,30 @@ database_test_mariadb_keeps_writes_across_restarts() {
   q service stop db --wait=90s
   q service start db
   await mariadb_is_primary n1
+}
+
+database_test_mariadb_skips_no_write_in_its_relay_log() {
+  local file size
+  received_all() { await says "^$(($(on n1 "$R/mariadb-role" score) - 1))$" on n2 "$R/mariadb-role" score; }
+  start_mariadb_example
+
+  # A file in the middle loses its last transactions.
+  mariadb n2 'stop slave sql_thread'
+  mariadb_write n1 2
+  received_all
+  file=$R/n2.disk/var/lib/mysql/$(on n2 tail -n 1 /var/lib/mysql/relay.index) && size=$(stat -c %s "$file")
+  mariadb_write n1 3
+  mariadb n1 'flush logs'
+  mariadb_write n1 4
+  received_all
+  power n2 off
+  truncate -s "$size" "$file"
+  power n2 on
+  await mariadb_has n2 4
+
+  # A transaction of a replica takes the number of one of the primary.
+  mariadb n3 'analyze table test.numbers'
+  mariadb n1 'insert into test.numbers values (5); insert into test.numbers values (6)'
+  await is 'any(.recovery.instances[]; .node_name == "n3" and .tries > 1)' recovery
+  await mariadb_has n3 4
 }

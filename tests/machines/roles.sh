@@ -284,6 +284,9 @@ database_test_redis_script_of_the_guide_stamps_only_its_primary() {
   on n1 redis-cli config set busy-reply-threshold 1
   export QUORATE_HAS_ROLE=1
   role promote
+  score=$(on n1 redis-cli get quorate:time)
+  await not says "^$score$" on n1 redis-cli get quorate:time
+  on n1 rm /var/lib/redis/has-role
   for _ in {1..20}; do score=$(role score); done
   ((score > 0 && score >> 31 <= EPOCHSECONDS + 1))
   on n1 redis-cli rename quorate:time saved
