@@ -376,4 +376,9 @@ test_wait_for_lagging_replicas_is_explained() {
   await says '! the rolling change of db has halted' q status
   await says 'no other instance has its data' q service why db
   definition every_member=true | says 'yet to hand over' apply
+
+  q service stop db --wait=90s
+  q drain n1 --reason test
+  q service start db
+  await says 'quorate undrain n1' q service why db
 }

@@ -223,6 +223,12 @@ pub fn first_in_group<'a>(services: impl IntoIterator<Item = &'a v1::Service>) -
     move |name| chain(name).pop()
 }
 
+/// Returns whether a service is a task. A finished one is `unattended` without any maintenance.
+pub fn is_task(name: &str, services: &[v1::DefinedService]) -> bool {
+    let mut all = services.iter().filter_map(|entry| entry.service.as_ref());
+    all.any(|entry| entry.name == name && matches!(entry.kind, Some(v1::service::Kind::Task(_))))
+}
+
 /// Returns whether an instance waits for an operator to free its lock.
 pub fn awaits_operator(instance: &v1::ServiceInstance) -> bool {
     instance.state() == InstanceState::Claiming && instance.reason.contains("`quorate free ")

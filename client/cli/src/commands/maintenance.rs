@@ -37,11 +37,17 @@ async fn begin(mut app: App, scope: ScopeArgs, reason: String) -> Result<(), Fai
         let text = format!("{} runs nowhere, and will not start before `quorate maintenance off`", scope.service);
         app.out.warn("not_running", &escape(&text));
     }
-    if let Some(recovery) = recovery.as_ref().filter(|state| !scope.node.is_empty() && !state.replicas.is_empty()) {
+    if let Some(recovery) = recovery.as_ref().filter(|state| !state.replicas.is_empty()) {
         let list = app.client.services().await.unwrap_or_default();
         let roles = list.services.iter().filter_map(|entry| ServiceStatus::new(entry, recovery).role);
-        for text in roles.filter_map(|role| role.missing_successor(&scope.node)) {
-            app.out.warn("no_standby", &escape(&text));
+        for role in roles.filter(|role| scope.service.is_empty() || scope.service == role.service) {
+            if !role.replicas.is_empty() && role.promoted_nodes().is_empty() {
+                let text =
+                    format!("{} has no primary, and may get none before `quorate maintenance off`", role.service);
+                app.out.warn("not_running", &escape(&text));
+            } else if let Some(text) = role.missing_successor(&scope.node) {
+                app.out.warn("no_standby", &escape(&text));
+            }
         }
     }
     // The wait above leaves only such instances with their agents.

@@ -18,6 +18,7 @@ use crate::failure::Failure;
 use crate::formatting::escape;
 use crate::json::{self, Decision};
 use crate::output::Tone;
+use crate::service_status::is_task;
 use crate::signals::until_interrupted;
 use crate::text::recovery as text;
 
@@ -46,10 +47,13 @@ async fn what_if(mut app: App, args: WhatIfArgs) -> Result<(), Failure> {
     let request = v1::ExplainRecoveryRequest { failed_nodes: args.fail, drained_nodes: args.drain.clone() };
     let response = app.client.explain_recovery(request).await?;
     if !args.drain.is_empty() {
-        let instances = app.recovery().await?.instances;
-        for instance in
-            instances.iter().filter(|instance| instance.unattended && args.drain.contains(&instance.node_name))
-        {
+        let mut instances = app.recovery().await?.instances;
+        instances.retain(|instance| instance.unattended && args.drain.contains(&instance.node_name));
+        if !instances.is_empty() {
+            let services = app.client.services().await?.services;
+            instances.retain(|instance| !is_task(&instance.service, &services));
+        }
+        for instance in &instances {
             let (service, node) = (&instance.service, &instance.node_name);
             let text = format!("{service} and its group would stay on {node} until `quorate maintenance off`");
             app.out.warn("maintenance", &escape(&text));

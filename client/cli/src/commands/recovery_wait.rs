@@ -14,7 +14,7 @@ use crate::app::App;
 use crate::args::RecoveryWaitArgs;
 use crate::failure::Failure;
 use crate::formatting::{escape, short_duration};
-use crate::service_status::{ServiceStatus, describe_stage, diagnose, group_chain};
+use crate::service_status::{ServiceStatus, describe_stage, diagnose, group_chain, is_task};
 use crate::text::recovery as text;
 use crate::text::services::scope;
 
@@ -56,15 +56,10 @@ async fn blocking_maintenance(app: &App, goal: &RecoveryGoal<'_>) -> Result<Opti
     } else if list.maintenance.is_empty() || goal.stops.is_empty() {
         return Ok(None);
     }
-    // A finished task needs no agent either.
-    let is_task = |name: &str| {
-        let mut services = list.services.iter().filter_map(|entry| entry.service.as_ref());
-        services.any(|entry| entry.name == name && matches!(entry.kind, Some(v1::service::Kind::Task(_))))
-    };
     let instances = app.recovery().await?.instances;
-    let blocker = instances
-        .iter()
-        .find(|entry| entry.unattended && goal.stops.contains(&&*entry.service) && !is_task(&entry.service));
+    let blocker = instances.iter().find(|entry| {
+        entry.unattended && goal.stops.contains(&&*entry.service) && !is_task(&entry.service, &list.services)
+    });
     Ok(blocker.map(|entry| escape(&format!("{}/{} on {}", entry.service, entry.instance, entry.node_name))))
 }
 
