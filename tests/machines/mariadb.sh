@@ -82,7 +82,7 @@ database_test_mariadb_with_gtids_skips_no_write() {
   await says 'error 1236' q history
   await says 'no usable score comes from n2 .*error 1236' q status
   await mariadb_has n1 4
-  await says ^0-3- mariadb n1 'select @@gtid_slave_pos'
+  await says "^0-$(mariadb n3 'select @@server_id' | tail -n 1)-" mariadb n1 'select @@gtid_slave_pos'
   mariadb n1 'analyze table test.numbers'
   exits 1 'made as a replica' on n1 "$R/mariadb-role" score
 }
@@ -142,4 +142,16 @@ database_test_mariadb_skips_no_write_in_its_relay_log() {
   mariadb n1 'insert into test.numbers values (5); insert into test.numbers values (6)'
   await is 'any(.recovery.instances[]; .node_name == "n3" and .tries > 1)' recovery
   await mariadb_has n3 4
+}
+
+slow_test_mariadb_gets_its_own_writes_back_after_a_repair() {
+  start_mariadb_example
+  q drain n3 --reason test --wait=90s
+  mariadb_write n1 2
+  await mariadb_has n2 2
+  q drain n1 --reason test --wait=90s
+  find "$R/n1.disk/var/lib/mysql" -mindepth 1 -delete
+  cp -a "$R/n3.disk/var/lib/mysql/." "$R/n1.disk/var/lib/mysql"
+  q undrain n1
+  await mariadb_has n1 2
 }
