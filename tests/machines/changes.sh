@@ -97,6 +97,12 @@ test_history_hides_a_secret_that_a_resource_agent_repeats() {
   stuck_resource "secrets.password = '$R/password'"
   q service stop r
   await says 'no login with \*\*\*' q history
+  q service apply - --yes <<<"[services.web]
+    command = ['sleep', 'infinity']
+    secrets.PASSWORD = '$R/password'
+    start_timeout = '10m'
+    readiness.command = ['sh', '-c', 'echo ocf-exit-reason:wrong \$(cat $R/password) >&2; exit 1']"
+  await says 'wrong \*\*\*' q service why web
 }
 
 test_change_rolls_after_a_maintenance_in_which_agents_restarted() {

@@ -44,6 +44,8 @@ pub struct RoleStatus<'a> {
     /// The ready instances without a score that have a reason.
     score_failures: Vec<&'a v1::ServiceInstance>,
     unplaced: Vec<&'a v1::UnplacedInstance>,
+    /// The nodes whose replicas are in maintenance, unless all are.
+    maintained_nodes: Vec<&'a str>,
     /// The lost nodes that may still have the role.
     unfenced: Vec<&'a v1::NodeFencing>,
     /// Number of instances that should be promoted.
@@ -69,7 +71,13 @@ impl<'a> RoleStatus<'a> {
                 && !entry.reason.is_empty()
                 && replicas.clone().any(|replica| replica.node_name == entry.node_name && replica.score.is_none())
         };
+        let own = recovery.instances.iter().filter(|entry| entry.service == service.name);
+        let is_partial = own.clone().any(|entry| entry.state() == InstanceState::Ready && !entry.unattended);
         Some(Self {
+            maintained_nodes: own
+                .filter(|entry| is_partial && entry.unattended)
+                .map(|entry| entry.node_name.as_str())
+                .collect(),
             score_failures: recovery.instances.iter().filter(fails_to_score).collect(),
             service: &service.name,
             instances: recovery.instances.iter().filter(|entry| entry.service == name).collect(),
@@ -166,6 +174,11 @@ impl<'a> RoleStatus<'a> {
             let text =
                 format!("{subject} of {service} can be promoted: {}{}", describe_obstacles(entry), self.score_note());
             diagnosis.causes.push(cause(Some(entry.instance), None, text));
+        }
+        if !self.unplaced.is_empty() && self.instances.is_empty() {
+            diagnosis
+                .advice
+                .extend(self.maintained_nodes.iter().map(|node| format!("quorate maintenance off --node {node}")));
         }
         let has_candidate = self.replicas.iter().any(|(replica, _)| replica.score >= Some(0));
         if has_candidate && !self.unplaced.is_empty() && self.instances.is_empty() && self.unfenced.is_empty() {

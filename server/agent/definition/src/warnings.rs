@@ -55,6 +55,13 @@ fn data_loss(from: &v1::Service) -> Option<String> {
         let advice = "use the commands for MariaDB in the guide to promoted roles";
         return Some(format!("{} makes a replica skip the writes that it lacks at a promotion: {advice}", agent.agent));
     }
-    (promoted.score.is_empty() && ocf::has_unreliable_score(agent))
-        .then(|| format!("{} can promote a replica that lacks writes: set promoted.score", agent.agent))
+    if promoted.score.is_empty() && ocf::has_unreliable_score(agent) {
+        return Some(format!("{} can promote a replica that lacks writes: set promoted.score", agent.agent));
+    }
+    (promoted.pre_start.is_empty() && matches!(ocf::name(&agent.agent), Ok((_, "redis")))).then(|| {
+        format!(
+            "{} starts each instance writable: set promoted.pre_start as in the guide to promoted roles",
+            agent.agent
+        )
+    })
 }

@@ -325,6 +325,9 @@ impl Supervisor {
             ProcessOrder::Notify { slot, run, notification } => {
                 self.send_order(&slot, run, UnitCommand::Replica(ReplicaOrder::Notify(notification)));
             }
+            ProcessOrder::CancelNotification { slot, run } => {
+                self.send_order(&slot, run, UnitCommand::Replica(ReplicaOrder::CancelNotification));
+            }
             ProcessOrder::Demote { slot, run } => {
                 self.send_order(&slot, run, UnitCommand::Replica(ReplicaOrder::Demote))
             }

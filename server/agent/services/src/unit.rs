@@ -55,6 +55,8 @@ pub(super) enum ReplicaOrder {
     /// The instance has become ready. The core learns that after the first score.
     Ready,
     Notify(Notification),
+    /// The running notification is outdated, and an election waits for it.
+    CancelNotification,
     /// The instance is promoted, but its node lacks the role.
     Demote,
     /// Sets the time between two checks of a program; none suspends them.
@@ -178,9 +180,10 @@ impl Unit {
     }
 
     pub(super) async fn report(&self, mut kind: ProcessEventKind) {
-        use ProcessEventKind::{CannotRun, Exited, ScoreFailure, Stuck, Unhealthy};
+        use ProcessEventKind::{CannotRun, Exited, ScoreFailure, Stuck, Unhealthy, Unready};
         // Reasons quote resource agents and checks, and go into the history.
-        if let Exited(reason) | Stuck(reason) | CannotRun(reason) | Unhealthy(reason) | ScoreFailure(reason) = &mut kind
+        if let Exited(reason) | Stuck(reason) | CannotRun(reason) | Unhealthy(reason) | Unready(reason)
+        | ScoreFailure(reason) = &mut kind
             && let message = definition::message(&self.service)
             && !message.secrets.is_empty()
             && let Ok(Ok(values)) = spawn_blocking(move || secrets::read(&message)).await

@@ -74,6 +74,13 @@ pub enum ProcessOrder {
         /// The content.
         notification: Notification,
     },
+    /// Cut a notification short that announces a node which has lost its role. It still ends with `Notified`.
+    CancelNotification {
+        /// The replica.
+        slot: Slot,
+        /// The run.
+        run: u64,
+    },
     /// Demote a replica that is promoted although its node lacks the role (P6).
     Demote {
         /// The replica.

@@ -325,6 +325,7 @@ impl Cluster {
                 self.end_process(host, &slot, "asked to");
             }
             ProcessOrder::Dependents { .. }
+            | ProcessOrder::CancelNotification { .. }
             | ProcessOrder::StopTimeout { .. }
             | ProcessOrder::RequireFencing { .. } => {}
             ProcessOrder::Demote { .. } => self.log.push(alloc::format!("{host}: demote")),

@@ -96,6 +96,8 @@ pub struct Unit {
     pub replica: ReplicaReport,
     /// The `score_peers` of the replica's next score.
     pub next_score_peers: Vec<NodeName>,
+    /// The nodes whose promotion the replica's last notification announces; empty after its cancellation.
+    pub announced_nodes: Vec<NodeName>,
 }
 
 /// The order for an instance.
@@ -151,6 +153,7 @@ impl Unit {
             dependents: Vec::new(),
             replica: ReplicaReport::default(),
             next_score_peers: Vec::new(),
+            announced_nodes: Vec::new(),
             service,
             generation,
             level,

@@ -244,6 +244,7 @@ impl World {
             }
             ProcessOrder::Demote { slot, run } => self.order_replica(host, &slot, run, None),
             ProcessOrder::Signal { .. }
+            | ProcessOrder::CancelNotification { .. }
             | ProcessOrder::Probe { .. }
             | ProcessOrder::StopStray { .. }
             | ProcessOrder::RequireFencing { .. }

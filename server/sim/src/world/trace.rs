@@ -43,6 +43,7 @@ pub(super) fn describe_order(order: &ProcessOrder) -> String {
         ProcessOrder::Dependents { slot, dependents, .. } => format!("has {slot} end after {dependents:?}"),
         ProcessOrder::StopTimeout { slot, timeout, .. } => format!("gives {slot} {timeout:?} to stop"),
         ProcessOrder::Notify { slot, notification, .. } => format!("notifies {slot}: {notification:?}"),
+        ProcessOrder::CancelNotification { slot, .. } => format!("cancels the notification of {slot}"),
         ProcessOrder::Demote { slot, run } => format!("demotes {slot}, run {run}"),
         ProcessOrder::Signal { slot, run } => format!("signals {slot}, run {run}"),
     }

@@ -33,11 +33,7 @@ impl RecoveryRpc {
         if retained.is_empty() {
             return Ok(());
         }
-        let instances = match self.0.recovery_status().await {
-            // A dry run needs no quorum.
-            Err(ApiError::QuorumLost) if is_dry_run => return Ok(()),
-            status => status?.instances,
-        };
+        let instances = self.known_instances(is_dry_run).await?;
         let ready = instances.iter().filter(|instance| instance.state() == InstanceState::Ready);
         let versions: BTreeSet<_> = ready.map(|instance| (instance.service.as_str(), instance.version)).collect();
         retained.retain(|old| versions.contains(&(old.name.as_str(), old.version)));

@@ -1,7 +1,10 @@
 //! The task that notifies a replica, reads its score, and corrects its role. It does one thing at a time, so the core
 //! gets a score before the end of the notification that has asked for it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    time::Duration,
+};
 
 use quorate_agent_definition::roles;
 use quorate_core::{
@@ -11,7 +14,7 @@ use quorate_core::{
 use quorate_processes::{Action, lacks_action_socket, run_action};
 use tokio::{
     sync::mpsc,
-    time::{Instant, sleep_until},
+    time::{Instant, sleep, sleep_until},
 };
 use tokio_util::task::AbortOnDropHandle;
 
@@ -20,6 +23,8 @@ use crate::unit::{ReplicaOrder, Unit};
 
 /// The variable that tells a score command in an election which node is about to be promoted.
 const CANDIDATE_VARIABLE: &str = "QUORATE_CANDIDATE";
+/// Time in which a cancelled notification may still end by itself.
+const CANCEL_GRACE: Duration = Duration::from_secs(3);
 
 /// The handle of a replica's task, which ends with it.
 #[derive(Debug)]
@@ -53,7 +58,7 @@ impl ReplicaTask {
 impl Replica {
     async fn run(mut self, mut orders: mpsc::UnboundedReceiver<ReplicaOrder>, mut is_ready: bool) {
         let (mut interval, mut checked_at) = (None, Instant::now());
-        let mut reported_failure = None;
+        let (mut reported_failure, mut backlog) = (None, VecDeque::new());
         loop {
             let failure = self.failures.get(&Action::Score).map(|why| format!("its score command fails: {why}"));
             if is_ready && failure != reported_failure {
@@ -61,7 +66,7 @@ impl Replica {
                 reported_failure = failure;
             }
             let order = tokio::select! {
-                order = orders.recv() => order,
+                order = next_order(&mut orders, &mut backlog) => order,
                 () = sleep_until(checked_at + interval.unwrap_or_default()), if is_ready && interval.is_some() => {
                     self.check().await;
                     checked_at = Instant::now();
@@ -76,9 +81,15 @@ impl Replica {
                     self.unit.report(ProcessEventKind::Ready).await;
                 }
                 Some(ReplicaOrder::Notify(notification)) => {
-                    self.notify(&notification).await;
+                    tokio::select! {
+                        () = self.notify(&notification) => {}
+                        () = cancellation(&mut orders, &mut backlog) => {
+                            tracing::warn!(instance = %self.unit.slot, "an outdated notification was cancelled");
+                        }
+                    }
                     self.unit.report(ProcessEventKind::Notified).await;
                 }
+                Some(ReplicaOrder::CancelNotification) => {}
                 Some(ReplicaOrder::Demote) => {
                     if let Err(reason) = self.execute(Action::Correct, BTreeMap::new()).await {
                         self.unit
@@ -165,6 +176,21 @@ impl Replica {
         }
         result
     }
+}
+
+async fn next_order(
+    orders: &mut mpsc::UnboundedReceiver<ReplicaOrder>,
+    backlog: &mut VecDeque<ReplicaOrder>,
+) -> Option<ReplicaOrder> {
+    if backlog.is_empty() { orders.recv().await } else { backlog.pop_front() }
+}
+
+/// Waits until the running notification has to end. Other orders go into the backlog.
+async fn cancellation(orders: &mut mpsc::UnboundedReceiver<ReplicaOrder>, backlog: &mut VecDeque<ReplicaOrder>) {
+    while let Some(order) = orders.recv().await.filter(|order| !matches!(order, ReplicaOrder::CancelNotification)) {
+        backlog.push_back(order);
+    }
+    sleep(CANCEL_GRACE).await;
 }
 
 fn names(nodes: &BTreeSet<NodeName>) -> BTreeSet<&str> {

@@ -196,6 +196,15 @@ impl Member {
                 .filter(|known| !known.is_subset(&orders.promoted))
                 .for_each(BTreeSet::clear);
         }
+        // A resource agent may wait for its link to a lost node, and the election would wait with it.
+        if unit.replica.is_notifying
+            && !is_program(&unit.service)
+            && orders.election.is_some()
+            && unit.announced_nodes.iter().any(|node| !orders.promoted.contains(node))
+        {
+            unit.announced_nodes.clear();
+            out.push(Effect::Order(ProcessOrder::CancelNotification { slot: slot.clone(), run: unit.run }));
+        }
         let is_active = unit.state == State::Ready && orders.active.contains(&self.safety.identity.name);
         // With several promoted replicas, one must not follow the others before its demotion.
         if is_active
@@ -203,6 +212,7 @@ impl Member {
             && !unit.keep_sent
             && let Some(notification) = next_notification(&mut unit.replica, orders)
         {
+            unit.announced_nodes = notification.promote.iter().filter(|_| notification.is_done).cloned().collect();
             out.push(Effect::Order(ProcessOrder::Notify { slot: slot.clone(), run: unit.run, notification }));
         }
     }

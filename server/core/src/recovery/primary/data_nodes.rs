@@ -84,7 +84,8 @@ impl Primary {
     /// Returns the note for a ready replica that takes the place of another, and does not count yet.
     pub(in crate::recovery) fn catch_up_wait(&self, slot: &Slot, node: &NodeName) -> Option<String> {
         self.replica(&slot.service, node)?;
-        let is_behind = self.recorded_nodes(&slot.service).get(node)? == CATCHING_UP;
+        let (service, count) = self.services_with_data().find(|(service, _)| service.name == slot.service)?;
+        let is_behind = self.replacements(&service.name, count).contains(node);
         is_behind.then(|| "catches up, and does not count for promoted.min_ready yet".into())
     }
 

@@ -185,7 +185,7 @@ impl Primary {
         let role: &Service = service.role().map_or(service, |role| role);
         let Some((replicas, _)) = role.as_role() else { return false };
         self.units_in(&role.name, &[UnitState::Starting]).any(|(unit, at)| at == node && !unit.safety.is_stray)
-            && self.units_in(replicas, &[UnitState::Ready]).any(|(_, at)| at == node)
+            && self.has_ready_unit(replicas, node)
             && self.forced_targets(&role.name).all(|target| target == node)
             && !self.must_evacuate(&self.members[node])
             && !self.lacks_ticket(&role.name)

@@ -16,6 +16,7 @@ use crate::{
     database::{
         ChangeKind,
         attributes::{Attribute, AttributeKey},
+        catalog::Catalog,
     },
     recovery::placement::{PlacementFacts, of_service},
     types::{Instant, NodeName, Reach, ServiceName, Slot},
@@ -25,13 +26,13 @@ use crate::{
 /// The replica that was promoted last.
 #[derive(Clone, Hash, Debug)]
 pub(super) struct HandoverRecord {
-    node: NodeName,
-    kind: HandoverKind,
+    pub(super) node: NodeName,
+    pub(super) kind: HandoverKind,
 }
 
 /// The way in which such a replica ends. Without a successor no election reads its last score, so it may have any data.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-enum HandoverKind {
+pub(super) enum HandoverKind {
     /// No stop was due. It ends by a failure, or with its node.
     Unplanned,
     /// A successor is to catch up. Until then the replica starts again by itself.
@@ -43,7 +44,9 @@ enum HandoverKind {
 }
 
 impl HandoverRecord {
-    fn parse(text: &str) -> Option<Self> {
+    /// Reads the attribute of a role.
+    pub(super) fn read(catalog: &Catalog, role: &ServiceName) -> Option<Self> {
+        let text = catalog.attributes.value(&AttributeKey::handover(role))?;
         let (node, kind) = match text.split_once(' ') {
             None => (text, HandoverKind::Unplanned),
             Some((node, "handover")) => (node, HandoverKind::CatchUp),
@@ -153,7 +156,7 @@ impl Primary {
         self.known_handover(role).filter(is_binding)
     }
 
-    fn has_ready_unit(&self, service: &ServiceName, node: &NodeName) -> bool {
+    pub(super) fn has_ready_unit(&self, service: &ServiceName, node: &NodeName) -> bool {
         self.units_in(service, &[UnitState::Ready]).any(|(_, at)| at == node)
     }
 
@@ -165,8 +168,7 @@ impl Primary {
 
     /// Returns the record of the last evaluation, or else of an earlier primary.
     fn known_handover(&self, role: &ServiceName) -> Option<HandoverRecord> {
-        let recorded = || HandoverRecord::parse(self.catalog.attributes.value(&AttributeKey::handover(role))?);
-        self.roles.handover_records.get(role).cloned().unwrap_or_else(recorded)
+        self.roles.handover_records.get(role).cloned().unwrap_or_else(|| HandoverRecord::read(&self.catalog, role))
     }
 
     /// Returns the node that was promoted last.

@@ -154,6 +154,7 @@ impl TicketHolder {
             | ProcessOrder::Signal { .. }
             | ProcessOrder::Notify { .. }
             | ProcessOrder::Demote { .. }
+            | ProcessOrder::CancelNotification { .. }
             | ProcessOrder::Probe { .. }
             | ProcessOrder::StopStray { .. }
             | ProcessOrder::RequireFencing { .. }

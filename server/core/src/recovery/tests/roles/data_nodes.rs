@@ -231,3 +231,13 @@ fn moved_replica_catches_up_with_a_steady_lag() {
         assert_eq!(record.contains("n1=catching-up"), is_behind, "{score}");
     }
 }
+
+#[test]
+fn moved_replica_is_said_to_catch_up_before_its_record_is_written() {
+    let mut cluster = Cluster::with_role();
+    cluster.add_spare();
+    let slot = cluster.replica_on("n3").unwrap();
+    cluster.direct(Directive::Move(slot.clone(), node("n4"))).unwrap();
+    let primary = cluster.nodes[&cluster.primary()].primary.as_ref().unwrap();
+    assert_eq!(["n2", "n4"].map(|host| primary.catch_up_wait(&slot, &node(host)).is_some()), [false, true]);
+}

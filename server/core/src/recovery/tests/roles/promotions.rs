@@ -68,6 +68,7 @@ fn p4_successor_of_one_of_two_holders_has_time_to_catch_up() {
         cluster.run_with_scores(scores, 1);
         cluster.end_process(host, role, "demoted");
         cluster.run_with_scores(scores, 3);
+        assert!(cluster.replica_on(host.as_str()).is_some(), "{seconds} s: {:?}", cluster.log);
         assert!(cluster.log.iter().all(|line| !line.contains("start db:promoted")), "{seconds} s: {:?}", cluster.log);
     }
 }

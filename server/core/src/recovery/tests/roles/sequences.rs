@@ -435,7 +435,7 @@ fn p4_changes_lose_no_write_while_the_best_replica_fails_to_promote() {
     let after_power_failure = vec![Lag(1), Lag(2), Wait(30), FailPromotion(0), PowerFailure, Wait(200), SlowStart(0)];
     let successor = vec![Lag(2), Synchronize, Wait(80), FailPromotion(1), Power(0), Wait(200), SlowStart(1)];
     for start in [former_holder, after_power_failure, successor] {
-        for change in [Restart, RestartDisk, Drain(0), Drain(1), Drain(2), Scale(2)] {
+        for change in [Restart, RestartDisk, Redefine, Drain(0), Drain(1), Drain(2), Scale(2)] {
             check([start.clone(), vec![change]].concat());
         }
     }
