@@ -8,6 +8,8 @@ mariadb_follows() {
 }
 mariadb_write() { mariadb "$1" "create table if not exists test.numbers (n int); insert into test.numbers values ($2)"; }
 mariadb_has() { says "^$2$" mariadb "$1" 'select count(*) from test.numbers'; }
+# mariadb_receives_all NODE: waits until its relay log has the last transaction of n1.
+mariadb_receives_all() { await says "^$(($(on n1 "$R/mariadb-role" score) - 1))$" on "$1" "$R/mariadb-role" score; }
 
 # Creates the data folders, each with its settings in node.cnf.
 create_mariadb() {
@@ -95,7 +97,7 @@ database_test_mariadb_keeps_writes_across_restarts() {
   for node in n2 n3; do mariadb $node 'stop slave sql_thread'; done
   mariadb n1 'create table test.other (n int); flush logs'
   mariadb_write n1 2
-  for node in n2 n3; do await says "^$(($(on n1 "$R/mariadb-role" score) - 1))$" on $node "$R/mariadb-role" score; done
+  for node in n2 n3; do mariadb_receives_all $node; done
   for node in n1 n2 n3; do power $node off; done
   for node in n2 n3; do power $node on; done
   for node in n2 n3; do await mariadb_has $node 2; done
@@ -120,18 +122,17 @@ database_test_mariadb_keeps_writes_across_restarts() {
 
 database_test_mariadb_skips_no_write_in_its_relay_log() {
   local file size
-  received_all() { await says "^$(($(on n1 "$R/mariadb-role" score) - 1))$" on n2 "$R/mariadb-role" score; }
   start_mariadb_example
 
   # A file in the middle loses its last transactions.
   mariadb n2 'stop slave sql_thread'
   mariadb_write n1 2
-  received_all
+  mariadb_receives_all n2
   file=$R/n2.disk/var/lib/mysql/$(on n2 tail -n 1 /var/lib/mysql/relay.index) && size=$(stat -c %s "$file")
   mariadb_write n1 3
   mariadb n1 'flush logs'
   mariadb_write n1 4
-  received_all
+  mariadb_receives_all n2
   power n2 off
   truncate -s "$size" "$file"
   power n2 on
@@ -154,4 +155,21 @@ slow_test_mariadb_gets_its_own_writes_back_after_a_repair() {
   cp -a "$R/n3.disk/var/lib/mysql/." "$R/n1.disk/var/lib/mysql"
   q undrain n1
   await mariadb_has n1 2
+
+  # A snapshot keeps even the times of the files.
+  q drain n1 --reason test --wait=90s
+  install -d -o mysql "$R"/{upper,work}
+  on n1 mount -t overlay none -o "lowerdir=/var/lib/mysql,upperdir=$R/upper,workdir=$R/work" /var/lib/mysql
+  q undrain n1
+  await mariadb_follows n1 n2
+  await q service switchover db --to n1 --wait=90s
+  mariadb_write n1 3
+  q drain n1 --reason test --wait=90s
+  on n1 umount /var/lib/mysql
+  q undrain n1
+  await mariadb_has n1 3
+
+  says 'ERROR 1290' mariadb n2 'create table test.old (n int) engine = myisam'
+  mariadb n2 "set sql_mode = ''; create table test.old (n int) engine = myisam"
+  await says InnoDB mariadb n1 'show create table test.old'
 }

@@ -92,6 +92,12 @@ slow_test_postgres_on_another_port_reports_a_replica_that_has_missed_too_much() 
   services | sed 's/pgdata =/pgport = "5433", &/; /^health/s/\[/&"env", "PGPORT=5433", /' | apply
   export PGPORT=5433
   old=$(promoted_node) && stale=$(others "$old" | sed -n 1p)
+  sed -i '1i host replication all 10.0.0.'"${stale#n}"'/32 reject' "$R/$old.disk$DATA/pg_hba.conf"
+  await sql "$old" 'select pg_reload_conf()'
+  q service restart pg --node "$stale"
+  await says 'refuses the replication: pg_hba' q history
+  sed -i 1d "$R/$old.disk$DATA/pg_hba.conf"
+  sql "$old" 'select pg_reload_conf()'
   q drain "$stale" --reason test --wait=90s
   for _ in 1 2 3; do await sql "$old" 'select pg_current_xact_id(), pg_switch_wal(); checkpoint'; done
   q undrain "$stale"

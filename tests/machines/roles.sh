@@ -269,10 +269,39 @@ database_test_redis_changes_roles() {
   changes_roles redis "ocf = { agent = 'heartbeat:redis', parameters.config = '$R/redis.conf' }"
 }
 
+install_redis_role() { sed -n '/^#!.bin.sh/,/^esac/p' "$HERE/../../docs/guides/promoted-roles.md" | install /dev/stdin "$R/redis-role"; }
+
+database_test_redis_agent_with_the_script_starts_unpromoted_and_keeps_the_time() {
+  local node time definition="[services.db]
+    ocf = { agent = 'heartbeat:redis', parameters.config = '/var/lib/redis/redis.conf' }
+    placement.instances = 3
+    promoted.preferred = ['n1']
+    promoted.score = ['$R/redis-role', 'score']"
+  install_redis_role
+  own_folder /var/lib/redis redis
+  for node in n1 n2 n3; do
+    printf '\n%s' 'dir /var/lib/redis' 'logfile log' 'protected-mode no' 'repl-diskless-sync-delay 0' >"$R/$node.disk/var/lib/redis/redis.conf"
+  done
+  name_machines
+  start_cluster
+  says 'starts each instance writable' q service apply - --dry-run <<<"$definition"
+  apply <<<"$definition"$'\n'"promoted.pre_start = ['$R/redis-role', 'pre-start']"
+  KIND=redis writes_on n1 1
+  says ':S .*Ready to accept' on n2 cat /var/lib/redis/log
+  await on n1 test -e /var/lib/redis/has-role
+  q maintenance on --node n1 --reason test
+  for _ in 1 2 3; do
+    time=$(on n1 redis-cli get quorate:time)
+    await not says "^$time$" on n1 redis-cli get quorate:time
+  done
+  q drain n3 --reason test --wait=90s
+  await not on n3 pgrep -x redis-role
+}
+
 database_test_redis_script_of_the_guide_stamps_only_its_primary() {
   local score
   role() { on n1 sh "$R/redis-role" "$1"; }
-  sed -n '/^#!.bin.sh/,/^esac/p' "$HERE/../../docs/guides/promoted-roles.md" >"$R/redis-role"
+  install_redis_role
   own_folder /var/lib/redis redis
   power n1 on
   on n1 redis-server --daemonize yes --dir /var/lib/redis
@@ -286,8 +315,8 @@ database_test_redis_script_of_the_guide_stamps_only_its_primary() {
   role promote
   score=$(on n1 redis-cli get quorate:time)
   await not says "^$score$" on n1 redis-cli get quorate:time
-  on n1 rm /var/lib/redis/has-role
   for _ in {1..20}; do score=$(role score); done
+  on n1 rm /var/lib/redis/has-role
   ((score > 0 && score >> 31 <= EPOCHSECONDS + 1))
   on n1 redis-cli rename quorate:time saved
   (($(QUORATE_HAS_ROLE='' role score) >= score))
@@ -381,4 +410,35 @@ test_wait_for_lagging_replicas_is_explained() {
   q drain n1 --reason test
   q service start db
   await says 'quorate undrain n1' q service why db
+}
+
+test_failover_does_not_wait_for_the_notification_of_a_lost_primary() {
+  install /dev/stdin "$R/ocf/resource.d/lab/Waiting" <<'END'
+#!/bin/bash
+case $1,$OCF_RESKEY_CRM_meta_notify_type,$OCF_RESKEY_CRM_meta_notify_operation,$OCF_RESKEY_CRM_meta_notify_promote_uname in
+  notify,post,promote,n3) exec sleep 9999 ;;
+  meta-data,*) /usr/lib/ocf/resource.d/pacemaker/Stateful "$1" | sed '/name="notify"/s/timeout="[^"]*"/timeout="300s"/' ;;
+  *) exec /usr/lib/ocf/resource.d/pacemaker/Stateful "$1" ;;
+esac
+END
+  start_cluster
+  apply <<<"services.db = { ocf.agent = 'lab:Waiting', placement.instances = 3, promoted.preferred = ['n1'] }"
+  q service switchover db --to n3
+  await on n1 pgrep -fx 'sleep 9999'
+  lose n3
+  REPLICAS=2 await promoted_on db 'n[12]'
+  not on n1 pgrep -fx 'sleep 9999'
+}
+
+test_failover_that_waits_for_a_maintenance_is_explained() {
+  start_cluster
+  apply <<<"[services.db]
+    command = ['sleep', 'infinity']
+    placement.instances = 3
+    promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'hostname | tr -d n'] }"
+  q maintenance on --node n2 --reason test
+  lose n3
+  await says 'quorate maintenance off --node n2' q service why db
+  q maintenance off --node n2 --yes
+  REPLICAS=2 await promoted_on db n2
 }
