@@ -27,6 +27,9 @@ pub enum Action {
     CheckRole,
 }
 
+/// The variable with the names of the promoted nodes, separated by spaces. Actions do not inherit its value from the start.
+pub const PROMOTED_VARIABLE: &str = "QUORATE_PROMOTED_NODES";
+
 /// The command of an action.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -40,7 +40,8 @@ async fn s1_command_of_paused_holder_ends_before_next_one_starts() {
         // Ctrl-Z reaches the guard, too.
         send_signal("TSTP", first.guard);
         let script = format!("kill -0 {} || kill -0 {} || echo alone", first.command, first.worker);
-        assert_eq!(cli.run(&args(line, &script)).await.stdout, "alone\n", "{line}");
+        let output = cli.run(&args(line, &script)).await;
+        assert_eq!(output.stdout, "alone\n", "{line}: {output:?}");
         send_signal("CONT", first.quorate.id().unwrap());
         assert_eq!(first.quorate.wait().await.unwrap().code(), Some(9), "{line}");
     };

@@ -40,11 +40,18 @@ async fn begin(mut app: App, scope: ScopeArgs, reason: String) -> Result<(), Fai
     if let Some(recovery) = recovery.as_ref().filter(|state| !state.replicas.is_empty()) {
         let list = app.client.services().await.unwrap_or_default();
         let roles = list.services.iter().filter_map(|entry| ServiceStatus::new(entry, recovery).role);
-        for role in roles.filter(|role| scope.service.is_empty() || scope.service == role.service) {
+        for role in
+            roles.filter(|role| scope.service.is_empty() || scope.service == role.service || role.is_in_maintenance())
+        {
             if !role.replicas.is_empty() && role.promoted_nodes().is_empty() {
                 let text =
                     format!("{} has no primary, and may get none before `quorate maintenance off`", role.service);
                 app.out.warn("not_running", &escape(&text));
+            } else if !scope.service.is_empty() && scope.service != role.service {
+                app.out.warn(
+                    "no_standby",
+                    &escape(&format!("{} is in maintenance too, and cannot fail over", role.service)),
+                );
             } else if let Some(text) = role.missing_successor(&scope.node) {
                 app.out.warn("no_standby", &escape(&text));
             }

@@ -32,7 +32,8 @@ pub fn down_services(endpoint: &str, defined: &[v1::DefinedService], recovery: &
         problems.push(problem(ProblemKind::Service, text, [], "service list", endpoint));
     }
     let without_successor = statuses.iter().filter(|entry| entry.is_running()).filter_map(|entry| {
-        let (text, command) = (entry.role.as_ref()?.missing_successor("")?, format!("service logs {}", entry.name()));
+        let (role, command) = (entry.role.as_ref()?, format!("service logs {}", entry.name()));
+        let text = role.missing_successor("").or_else(|| role.failed_role_check())?;
         Some(problem(ProblemKind::Service, escape(&text), entry.nodes(), &command, endpoint))
     });
     problems.extend(without_successor.take(MAX_LISTED));

@@ -43,8 +43,10 @@ pub struct RoleStatus<'a> {
     pub replicas: Vec<(&'a v1::Replica, Option<&'a v1::Token>)>,
     /// The ready instances without a score that have a reason.
     score_failures: Vec<&'a v1::ServiceInstance>,
+    /// A ready instance whose `is_promoted` fails.
+    unknown_role: Option<&'a v1::ServiceInstance>,
     unplaced: Vec<&'a v1::UnplacedInstance>,
-    /// The nodes whose replicas are in maintenance, unless all are.
+    /// The nodes whose replicas are in maintenance.
     maintained_nodes: Vec<&'a str>,
     /// The lost nodes that may still have the role.
     unfenced: Vec<&'a v1::NodeFencing>,
@@ -72,12 +74,11 @@ impl<'a> RoleStatus<'a> {
                 && replicas.clone().any(|replica| replica.node_name == entry.node_name && replica.score.is_none())
         };
         let own = recovery.instances.iter().filter(|entry| entry.service == service.name);
-        let is_partial = own.clone().any(|entry| entry.state() == InstanceState::Ready && !entry.unattended);
         Some(Self {
-            maintained_nodes: own
-                .filter(|entry| is_partial && entry.unattended)
-                .map(|entry| entry.node_name.as_str())
-                .collect(),
+            unknown_role: own
+                .clone()
+                .find(|entry| entry.state() == InstanceState::Ready && entry.reason.starts_with("its is_promoted")),
+            maintained_nodes: own.filter(|entry| entry.unattended).map(|entry| entry.node_name.as_str()).collect(),
             score_failures: recovery.instances.iter().filter(fails_to_score).collect(),
             service: &service.name,
             instances: recovery.instances.iter().filter(|entry| entry.service == name).collect(),
@@ -131,6 +132,18 @@ impl<'a> RoleStatus<'a> {
         first.map(|entry| format!(" ({}: {})", entry.node_name, entry.reason)).unwrap_or_default()
     }
 
+    /// Returns whether replicas run, and all of them are in maintenance.
+    pub fn is_in_maintenance(&self) -> bool {
+        !self.replicas.is_empty()
+            && self.replicas.iter().all(|(replica, _)| self.maintained_nodes.contains(&replica.node_name.as_str()))
+    }
+
+    /// Describes a replica whose role cannot be checked.
+    pub fn failed_role_check(&self) -> Option<String> {
+        self.unknown_role
+            .map(|entry| format!("the role of {} on {} is unknown: {}", self.service, entry.node_name, entry.reason))
+    }
+
     /// Describes a role that could not move, since too few replicas have a score. The replicas on
     /// `excluded_node` do not count.
     pub fn missing_successor(&self, excluded_node: &str) -> Option<String> {
@@ -175,12 +188,14 @@ impl<'a> RoleStatus<'a> {
                 format!("{subject} of {service} can be promoted: {}{}", describe_obstacles(entry), self.score_note());
             diagnosis.causes.push(cause(Some(entry.instance), None, text));
         }
-        if !self.unplaced.is_empty() && self.instances.is_empty() {
+        if !self.unplaced.is_empty() && self.instances.is_empty() && !self.is_in_maintenance() {
             diagnosis
                 .advice
                 .extend(self.maintained_nodes.iter().map(|node| format!("quorate maintenance off --node {node}")));
         }
-        let has_candidate = self.replicas.iter().any(|(replica, _)| replica.score >= Some(0));
+        let has_candidate = self.replicas.iter().any(|(replica, _)| {
+            replica.score >= Some(0) && !self.maintained_nodes.contains(&replica.node_name.as_str())
+        });
         if has_candidate && !self.unplaced.is_empty() && self.instances.is_empty() && self.unfenced.is_empty() {
             diagnosis.advice.push(format!("quorate service switchover {service} --force --dry-run"));
         }

@@ -180,13 +180,14 @@ impl CloneOptions {
                     to.promoted = Some(count);
                     pair.take("promoted.count");
                 }
+                ("notify", Some(true), _) if is_promotable => pair.change("only promote and demote are notified"),
+                ("notify", Some(false), _) if is_promotable => pair.change("promote and demote are always notified"),
                 ("clone-node-max" | "promoted-node-max" | "master-node-max", _, Some(1))
                 | ("clone-min", _, Some(0 | 1))
                 | ("globally-unique" | "ordered" | "notify", Some(false), _) => pair.take("Quorate does the same"),
                 ("interleave", Some(_), _) => {
                     pair.change("a dependent requires the instance on its node, or else any one")
                 }
-                ("notify", Some(true), _) if is_promotable => pair.change("only promote and demote are notified"),
                 ("notify", Some(true), _) => pair.refuse("starts and stops are not notified"),
                 ("globally-unique", Some(true), _) => pair.refuse("the instances of a service are all alike"),
                 ("ordered", Some(true), _) => pair.refuse("the instances of a service start at the same time"),

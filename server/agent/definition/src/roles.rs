@@ -18,8 +18,6 @@ use super::{
 
 /// Subcommand by which the runner of a role has the runner of its replica promote or demote it.
 pub const ROLE_COMMAND: &str = "role";
-/// The variable with the names of the promoted nodes, separated by spaces.
-pub const PROMOTED_VARIABLE: &str = "QUORATE_PROMOTED_NODES";
 /// Default timeout of the commands that promote, demote and follow.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Default timeout of the commands that read the score and the role.

@@ -180,10 +180,10 @@ impl Unit {
     }
 
     pub(super) async fn report(&self, mut kind: ProcessEventKind) {
-        use ProcessEventKind::{CannotRun, Exited, ScoreFailure, Stuck, Unhealthy, Unready};
+        use ProcessEventKind::{CannotRun, CheckFailure, Exited, Stuck, Unhealthy, Unready};
         // Reasons quote resource agents and checks, and go into the history.
         if let Exited(reason) | Stuck(reason) | CannotRun(reason) | Unhealthy(reason) | Unready(reason)
-        | ScoreFailure(reason) = &mut kind
+        | CheckFailure(reason) = &mut kind
             && let message = definition::message(&self.service)
             && !message.secrets.is_empty()
             && let Ok(Ok(values)) = spawn_blocking(move || secrets::read(&message)).await

@@ -261,8 +261,8 @@ pub enum ProcessEventKind {
     HealthPending(bool),
     /// The score command of a replica has this result; none if it has failed.
     Score(Option<i64>),
-    /// The score command of a ready replica fails for this reason; empty if it works again.
-    ScoreFailure(String),
+    /// The command for the score or the role of a ready replica fails for this reason; empty if both work again.
+    CheckFailure(String),
     /// A replica has handled [`ProcessOrder::Notify`].
     Notified,
     /// A replica has another role than the last promotion or demotion has left it in.

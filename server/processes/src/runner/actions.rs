@@ -197,6 +197,7 @@ impl Machine {
         }
         log.take_reasons();
         let mut launch = self.launch.clone();
+        launch.program.environment.variables.remove(crate::PROMOTED_VARIABLE);
         launch.program.environment.variables.extend(request.variables.clone());
         if matches!(request.action, Action::Promote | Action::Demote) || self.actions.role == ExpectedRole::Promoted {
             launch.program.environment.variables.insert(ROLE_VARIABLE.to_owned(), "1".to_owned());

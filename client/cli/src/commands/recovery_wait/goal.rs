@@ -237,9 +237,12 @@ impl<'a> RecoveryGoal<'a> {
             return None;
         }
         let is_new = |entry: &&v1::ServiceInstance| entry.token.is_some_and(|new| !self.former_tokens.contains(&new));
-        let (winner, name) = (&promotions(recovery, role).find(is_new)?.node_name, without_role(role));
-        (winner != node)
-            .then(|| escape(&format!("{winner} was promoted instead of {node}; see `quorate service show {name}`")))
+        let winner = &promotions(recovery, role).find(is_new)?.node_name;
+        (winner != node).then(|| {
+            escape(&format!(
+                "{winner} was promoted instead of {node}, which lagged or failed; see `quorate history --last 10`"
+            ))
+        })
     }
 
     /// Describes the outcome of a move, if recovery is complete and the instance is not on its target.

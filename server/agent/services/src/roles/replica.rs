@@ -6,12 +6,11 @@ use std::{
     time::Duration,
 };
 
-use quorate_agent_definition::roles;
 use quorate_core::{
     recovery::{Notification, ProcessEventKind},
     types::NodeName,
 };
-use quorate_processes::{Action, lacks_action_socket, run_action};
+use quorate_processes::{Action, PROMOTED_VARIABLE, lacks_action_socket, run_action};
 use tokio::{
     sync::mpsc,
     time::{Instant, sleep, sleep_until},
@@ -60,9 +59,11 @@ impl Replica {
         let (mut interval, mut checked_at) = (None, Instant::now());
         let (mut reported_failure, mut backlog) = (None, VecDeque::new());
         loop {
-            let failure = self.failures.get(&Action::Score).map(|why| format!("its score command fails: {why}"));
+            let failure = [(Action::Score, "score"), (Action::CheckRole, "is_promoted")]
+                .into_iter()
+                .find_map(|(action, key)| Some(format!("its {key} command fails: {}", self.failures.get(&action)?)));
             if is_ready && failure != reported_failure {
-                self.unit.report(ProcessEventKind::ScoreFailure(failure.clone().unwrap_or_default())).await;
+                self.unit.report(ProcessEventKind::CheckFailure(failure.clone().unwrap_or_default())).await;
                 reported_failure = failure;
             }
             let order = tokio::select! {
@@ -121,7 +122,7 @@ impl Replica {
     async fn notify(&mut self, notification: &Notification) {
         let Notification { is_done, promote, promoted, .. } = notification;
         let holders = if *is_done { promoted | promote } else { promoted.clone() };
-        let variable = (roles::PROMOTED_VARIABLE.to_owned(), Vec::from_iter(names(&holders)).join(" "));
+        let variable = (PROMOTED_VARIABLE.to_owned(), Vec::from_iter(names(&holders)).join(" "));
         if self.unit.service.safeguards.is_resource {
             self.notify_resource_agent(notification, variable).await;
         } else if *is_done && !holders.contains(self.unit.node.as_str()) {

@@ -7,8 +7,8 @@ use std::{
     collections::BTreeMap, env, os::unix::process::CommandExt as _, path::Path, process::ExitCode, time::Duration,
 };
 
-use quorate_agent_definition::{ocf_roles::SequencePlan, roles::PROMOTED_VARIABLE};
-use quorate_processes::kill_tree;
+use quorate_agent_definition::ocf_roles::SequencePlan;
+use quorate_processes::{PROMOTED_VARIABLE, kill_tree};
 use tokio::{process::Command, time::timeout};
 
 use super::{notification::NodeLists, postgres};

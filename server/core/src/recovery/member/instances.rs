@@ -128,7 +128,7 @@ impl Member {
                     unit.unready_reason = unit.reason.clone();
                 }
             }
-            ProcessEventKind::ScoreFailure(reason) => {
+            ProcessEventKind::CheckFailure(reason) => {
                 if unit.state == State::Ready {
                     unit.set_reason(&reason);
                 }

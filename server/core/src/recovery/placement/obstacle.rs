@@ -54,6 +54,8 @@ pub enum Obstacle {
     NoData,
     /// The role has no ready replica on the node.
     NoReplica,
+    /// The replica on the node is in maintenance, because a service of its group is.
+    GroupMaintenance,
     /// The replica on the node has no score.
     NoScore,
     /// The instance on this node was started before its service had a role.
@@ -111,6 +113,9 @@ impl fmt::Display for Obstacle {
             Self::Site(reason) => f.write_str(reason),
             Self::NoData => f.write_str("the data is on other nodes (only an operator's move starts an instance here)"),
             Self::NoReplica => f.write_str("its instance there is not ready"),
+            Self::GroupMaintenance => {
+                f.write_str("a service beside its instance is in maintenance (see `quorate service list`)")
+            }
             Self::OutdatedInstance(node) => write!(f, "the instance on {node} has yet to restart as a replica"),
             Self::Lag(node) => {
                 write!(
@@ -183,6 +188,9 @@ impl Placer<'_> {
         }
         if service.name.is_role() {
             match self.facts.eligibility.get(&(service.name.clone(), host.name.clone())) {
+                None if placement.with.as_ref().is_some_and(|with| self.catalog.is_maintained(with, &host.name)) => {
+                    return Some(Obstacle::GroupMaintenance);
+                }
                 None => return Some(Obstacle::NoReplica),
                 Some(Eligibility::Barred(obstacle)) => return Some(obstacle.clone()),
                 Some(Eligibility::Promoted | Eligibility::Score(_)) => {}

@@ -173,6 +173,14 @@ impl Primary {
         let mut first_error = None;
         for to in targets {
             match self.forecast_switchover(&slot, &to, SwitchoverCause::of(request)) {
+                Ok(ref changes)
+                    if !request.is_forced
+                        && let Some(name) = self.stranded_follower(&slot, changes) =>
+                {
+                    first_error.get_or_insert_with(|| {
+                        format!("{name} cannot run on {to}, and would move the role again: stop it first")
+                    });
+                }
                 Ok(changes) => {
                     let warnings = self.switchover_warnings(replicas, rules, &to, request.is_forced, &changes);
                     return Ok(SwitchoverPlan { slot, from, to, changes, warnings });
@@ -187,6 +195,18 @@ impl Primary {
             "no other instance is ready"
         };
         Err(refusal(first_error.unwrap_or_else(|| reason.into())))
+    }
+
+    /// Returns a ready member of a role's group that would run nowhere after these changes.
+    fn stranded_follower<'a>(&self, role: &Slot, changes: &'a [PlannedChange]) -> Option<&'a ServiceName> {
+        let follows = |name: &&ServiceName| {
+            let service = self.catalog.services.get(*name).filter(|service| service.is_single());
+            service
+                .and_then(|service| self.catalog.first_member(service))
+                .is_some_and(|first| first.name == role.service)
+                && self.ready_node(name).is_some()
+        };
+        changes.iter().filter(|change| change.to.is_none()).map(|change| &change.slot.service).find(follows)
     }
 
     /// Returns the nodes of the unpromoted replicas, the highest score first.
