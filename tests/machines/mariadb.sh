@@ -145,6 +145,23 @@ database_test_mariadb_skips_no_write_in_its_relay_log() {
   await mariadb_has n3 4
 }
 
+database_test_mariadb_prepares_no_transaction_after_its_demotion() {
+  start_mariadb_example
+  mariadb n1 'create user app@localhost; grant all on test.* to app@localhost'
+  {
+    echo "xa start 'a'; insert into test.numbers values (2); xa end 'a';"
+    await mariadb_is_primary n2
+    echo "xa prepare 'a';"
+  } | on n1 mysql -u app &
+  await says '^1$' mariadb n1 'select trx_rows_modified from information_schema.innodb_trx'
+  q service switchover db --to n2 --wait=90s
+  not wait $!
+  writes_on n2 2
+
+  mariadb n3 'set global rpl_semi_sync_master_enabled = 1, global rpl_semi_sync_master_timeout = 3600000'
+  q service switchover db --to n3 --wait=90s
+}
+
 slow_test_mariadb_gets_its_own_writes_back_after_a_repair() {
   start_mariadb_example
   q drain n3 --reason test --wait=90s

@@ -176,3 +176,28 @@ slow_test_postgres_is_rewound_with_a_long_log_and_read_only_files() {
   rm "$R/$old.disk$DATA/foreign"
   await says '^1$' sql "$old" 'select max(i) from t'
 }
+
+slow_test_postgres_commits_after_a_failover_despite_slots_and_queries() {
+  local node old
+  export AWAIT_SECONDS=180
+  load_example quorate
+  prepare_machines
+  set_up
+  await is_settled
+  old=$(promoted_node)
+  await sql "$old" 'create table if not exists t (i int)'
+  for node in $(others "$old"); do
+    sql "$old" "select pg_create_physical_replication_slot('$node', true)"
+    printf '%s\n' "primary_slot_name = '$node'" 'max_standby_streaming_delay = -1' >>"$R/$node.disk/var/lib/postgresql/node.conf"
+    sql "$node" 'select pg_reload_conf()'
+    await says '^t$' sql "$old" "select active from pg_replication_slots where slot_name = '$node'"
+    await sql "$node" 'table t'
+    "$BIN/psql" -h "$node" -U postgres -c 'begin; table t; select pg_sleep(3600)' &
+    await says PgSleep sql "$node" 'select wait_event from pg_stat_activity'
+  done
+  await sql "$old" 'truncate t'
+  lose "$old"
+  export AT=$node
+  REPLICAS=2 await promoted_on pg "n[^${old#n}]"
+  await sql "$(promoted_node)" 'insert into t values (1)'
+}

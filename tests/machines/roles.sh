@@ -280,12 +280,14 @@ database_test_redis_agent_with_the_script_starts_unpromoted_and_keeps_the_time()
   install_redis_role
   own_folder /var/lib/redis redis
   for node in n1 n2 n3; do
-    printf '\n%s' 'dir /var/lib/redis' 'logfile log' 'protected-mode no' 'repl-diskless-sync-delay 0' >"$R/$node.disk/var/lib/redis/redis.conf"
+    printf '\n%s' 'dir /var/lib/redis' 'logfile log' 'protected-mode no' 'repl-diskless-sync-delay 0' 'appendonly yes' {requirepass,masterauth}' secret' \
+      >"$R/$node.disk/var/lib/redis/redis.conf"
   done
   name_machines
   start_cluster
   says 'starts each instance writable' q service apply - --dry-run <<<"$definition"
   apply <<<"$definition"$'\n'"promoted.pre_start = ['$R/redis-role', 'pre-start']"
+  export REDISCLI_AUTH=secret
   KIND=redis writes_on n1 1
   says ':S .*Ready to accept' on n2 cat /var/lib/redis/log
   await on n1 test -e /var/lib/redis/has-role
@@ -296,6 +298,17 @@ database_test_redis_agent_with_the_script_starts_unpromoted_and_keeps_the_time()
   done
   q drain n3 --reason test --wait=90s
   await not on n3 pgrep -x redis-role
+
+  # The writes of a primary by hand outlast its restart.
+  q maintenance on --reason test
+  q maintenance off --node n1 --yes
+  on n1 redis-cli shutdown
+  on n2 redis-cli replicaof no one
+  redis_write n2 2
+  await on n2 test -s /var/lib/redis/by-hand
+  on n2 redis-cli shutdown
+  q maintenance off --yes
+  await redis_has n1 2
 }
 
 database_test_redis_script_of_the_guide_stamps_only_its_primary() {
@@ -316,7 +329,10 @@ database_test_redis_script_of_the_guide_stamps_only_its_primary() {
   score=$(on n1 redis-cli get quorate:time)
   await not says "^$score$" on n1 redis-cli get quorate:time
   for _ in {1..20}; do score=$(role score); done
-  on n1 rm /var/lib/redis/has-role
+  on n1 pkill -f 'redis-role start'
+  on n1 redis-cli config set replica-serve-stale-data no
+  exits 1 replica-serve-stale-data role score
+  on n1 redis-cli config set replica-serve-stale-data yes
   ((score > 0 && score >> 31 <= EPOCHSECONDS + 1))
   on n1 redis-cli rename quorate:time saved
   (($(QUORATE_HAS_ROLE='' role score) >= score))
@@ -441,4 +457,28 @@ test_failover_that_waits_for_a_maintenance_is_explained() {
   await says 'quorate maintenance off --node n2' q service why db
   q maintenance off --node n2 --yes
   REPLICAS=2 await promoted_on db n2
+}
+
+test_obstacles_to_a_switchover_are_explained() {
+  start_cluster
+  apply <<<"services.reader = { command = ['sleep', 'infinity'], placement.with = 'db' }
+    services.vip = { command = ['sleep', 'infinity'], placement = { with = 'db:promoted', preferred = ['n1', 'n2'], only_preferred = true } }
+    [services.db]
+    command = ['sleep', 'infinity']
+    placement.instances = 3
+    [services.db.promoted]
+    promote = ['sh', '-c', 'echo ocf-exit-reason:no key, nodes \${QUORATE_PROMOTED_NODES-unset} >&2; [ \$QUORATE_NODE = n1 ]']
+    demote = ['true']
+    score = ['echo', '1']
+    is_promoted = ['/mistyped']
+    preferred = ['n1']"
+  await says '! the role of db on n. is unknown: .*/mistyped' q status
+  exits 5 'vip cannot run on n3' q service switchover db --to n3 --dry-run
+  exits 6 'quorate history --last 10' q service switchover db --to n2 --wait=90s
+  await says 'no key, nodes unset' q history --last 10
+  says 'db is in maintenance too' q maintenance on --service reader --reason test
+  exits 5 maintenance q service switchover db --to n2
+  lose n1
+  AT=n2 await says 'beside its instance is in maintenance' q service why db
+  AT=n2 not says switchover q service why db
 }
