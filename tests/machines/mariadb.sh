@@ -159,6 +159,7 @@ database_test_mariadb_prepares_no_transaction_after_its_demotion() {
   writes_on n2 2
 
   mariadb n3 'set global rpl_semi_sync_master_enabled = 1, global rpl_semi_sync_master_timeout = 3600000'
+  printf '%s\n' '[mysql]' table skip-column-names | tee -a "$R"/n?.disk/etc/mysql/my.cnf
   q service switchover db --to n3 --wait=90s
 }
 

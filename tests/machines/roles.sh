@@ -395,7 +395,9 @@ test_renamed_service_is_not_promoted_beside_the_old_one() {
       promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'], preferred = ['n1'] }"
   }
   start_cluster
+  q backup "$R/empty"
   definition old | apply
+  q backup "$R/backup"
   definition new | says 'could be promoted beside old' q service apply - --yes --prune
   q maintenance on --node n1 --reason test
   q service remove old --yes
@@ -405,6 +407,12 @@ test_renamed_service_is_not_promoted_beside_the_old_one() {
   definition new >"$R/new.toml"
   await q service apply "$R/new.toml" --yes
   await promoted_on new .
+
+  says 'could be promoted beside new' q restore "$R/backup" --yes
+  await says quorate-primary-new q attribute list
+  exits 2 'only the cluster' q attribute delete quorate-primary-new
+  q restore "$R/empty" --yes
+  await q attribute delete quorate-primary-new
 }
 
 test_wait_for_lagging_replicas_is_explained() {
@@ -481,4 +489,7 @@ test_obstacles_to_a_switchover_are_explained() {
   lose n1
   AT=n2 await says 'beside its instance is in maintenance' q service why db
   AT=n2 not says switchover q service why db
+  cable n2 down
+  AT=n2 await says '1 member' q status
+  AT=n2 says QUORUM_LOST q service switchover db --to n3
 }

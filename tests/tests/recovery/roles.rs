@@ -236,7 +236,7 @@ async fn p4_attribute_is_read_as_written_from_every_node_and_survives_restarts()
     set(&cluster, "n1", "", true).await;
     assert_eq!(list(&cluster, "n2").await, []);
     let record = v1::Attribute { name: "quorate-primary-db".into(), ..v1::Attribute::default() };
-    let request = v1::SetAttributeRequest { attribute: Some(record), delete: true };
+    let request = v1::SetAttributeRequest { attribute: Some(record), delete: false };
     let error = RoleServiceClient::new(cluster.agent("n1").channel()).set_attribute(request).await.unwrap_err();
     assert!(error.message().contains("only the cluster"), "{error}");
 }

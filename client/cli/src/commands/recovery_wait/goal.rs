@@ -240,7 +240,7 @@ impl<'a> RecoveryGoal<'a> {
         let winner = &promotions(recovery, role).find(is_new)?.node_name;
         (winner != node).then(|| {
             escape(&format!(
-                "{winner} was promoted instead of {node}, which lagged or failed; see `quorate history --last 10`"
+                "{winner} was promoted instead of {node}, because of a lag, a failure or a new epoch; see `quorate history --last 10`"
             ))
         })
     }

@@ -90,6 +90,7 @@ impl Restore {
         let current = if self.dry_run { caller.database().await.ok() } else { Some(caller.latest_database().await?) };
         if let Some(current) = current {
             caller.check_open_probes(&current.rules.catalog, &rules.catalog)?;
+            caller.check_roles(&current.rules.catalog, &rules.catalog, self.dry_run).await?;
             if caller.info.level > 0 && !current.rules.catalog.in_maintenance.is_empty() {
                 let text = "a restore would end the maintenance, and its tickets could move: end the maintenance first";
                 return Err(ApiError::ClusterState { state: "maintenance", text }.into());

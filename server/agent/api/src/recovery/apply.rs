@@ -62,7 +62,7 @@ impl RecoveryRpc {
             let (mut edits, changes) = plan(catalog, &services, request.prune);
             rights::check_edits(&self.0, catalog, &edits)?;
             let changed = validate(catalog, &edits, max_loss_time)?;
-            self.check_roles(catalog, &changed, request.dry_run).await?;
+            self.0.check_roles(catalog, &changed, request.dry_run).await?;
             let fenced = changed.fenced_tickets();
             let newly_fenced: Vec<_> = fenced.difference(&catalog.fenced_tickets()).map(ToString::to_string).collect();
             if !newly_fenced.is_empty() {

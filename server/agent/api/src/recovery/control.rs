@@ -94,7 +94,9 @@ impl RecoveryRpc {
             Some(definition) if definition.task => {
                 return Err(ApiError::bad_request(field, "a task restarts as a whole"));
             }
-            Some(_) if !node_name.is_empty() => self.check_members(field, std::slice::from_ref(&node_name))?,
+            Some(_) if !node_name.is_empty() => {
+                self.check_quorate_members(field, std::slice::from_ref(&node_name)).await?
+            }
             Some(definition) if !definition.is_exclusive() => {
                 return Err(ApiError::bad_request(field, "the service runs on every member: name the node"));
             }

@@ -6,7 +6,6 @@ mod output;
 mod participate;
 mod redaction;
 mod rights;
-mod role_changes;
 mod rollback;
 mod safeguards;
 mod storage;
@@ -131,10 +130,18 @@ impl RecoveryRpc {
 
     async fn explain(&self, request: ExplainRecoveryRequest) -> Result<ExplainRecoveryResponse, ApiError> {
         for (field, names) in [("failed_nodes", &request.failed_nodes), ("drained_nodes", &request.drained_nodes)] {
-            self.check_members(field, names)?;
+            self.check_quorate_members(field, names).await?;
         }
         let forecast = self.forecast(RecoveryRequest::Explain(request.encode_to_vec())).await?;
         Ok(ExplainRecoveryResponse { header: self.0.header(), ..forecast })
+    }
+
+    /// Checks names for a call that needs quorum. Without it, this node's view says nothing about the members.
+    async fn check_quorate_members(&self, field: &'static str, names: &[String]) -> Result<(), ApiError> {
+        match self.check_members(field, names) {
+            Err(error @ ApiError::NotMember { .. }) => self.0.latest_database().await.and(Err(error)),
+            result => result,
+        }
     }
 
     fn check_members(&self, field: &'static str, names: &[String]) -> Result<(), ApiError> {

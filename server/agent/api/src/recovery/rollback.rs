@@ -33,7 +33,7 @@ impl RecoveryRpc {
         if retained.is_empty() {
             return Ok(());
         }
-        let instances = self.known_instances(is_dry_run).await?;
+        let instances = self.0.known_instances(is_dry_run).await?;
         let ready = instances.iter().filter(|instance| instance.state() == InstanceState::Ready);
         let versions: BTreeSet<_> = ready.map(|instance| (instance.service.as_str(), instance.version)).collect();
         retained.retain(|old| versions.contains(&(old.name.as_str(), old.version)));

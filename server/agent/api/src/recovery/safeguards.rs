@@ -20,14 +20,6 @@ use quorate_proto::v1::{self, service::Kind};
 use super::{ApiError, MAX_ATTEMPTS, RecoveryRpc};
 
 impl RecoveryRpc {
-    /// Returns the instances of all services. A dry run needs no quorum, and then gets none.
-    pub(super) async fn known_instances(&self, is_dry_run: bool) -> Result<Vec<v1::ServiceInstance>, ApiError> {
-        match self.0.recovery_status().await {
-            Err(ApiError::QuorumLost) if is_dry_run => Ok(Vec::new()),
-            status => Ok(status?.instances),
-        }
-    }
-
     /// Returns the voters, and the recent members that are not evicted.
     async fn recent_nodes(&self, database: &Database) -> Result<Vec<NodeName>, ApiError> {
         let voters = self.0.handle.quorum().await?.voters.into_iter().map(|voter| voter.name);

@@ -35,10 +35,19 @@ pub(super) async fn list(caller: &Caller, name: String) -> Result<Vec<v1::Attrib
     Ok(read(caller, AttributeQuery { name, node: String::new() }).await?.attributes.into_iter().map(public).collect())
 }
 
+/// Returns whether the service of a record is not defined. A restore keeps such records, in case the service returns.
+async fn lacks_service(caller: &Caller, record: &AttributeKey) -> Result<bool, ApiError> {
+    let catalog = caller.latest_database().await?.rules.catalog;
+    Ok(catalog
+        .services
+        .keys()
+        .all(|name| ![AttributeKey::data_nodes(name), AttributeKey::handover(name)].contains(record)))
+}
+
 pub(super) async fn set(caller: &Caller, request: SetAttributeRequest) -> Result<(), ApiError> {
     let given = request.attribute.ok_or_else(|| ApiError::bad_request("attribute", "is missing"))?;
     let key = check(&given)?;
-    if key.is_record() {
+    if key.is_record() && !(request.delete && lacks_service(caller, &key).await?) {
         return Err(ApiError::bad_request("attribute.name", "only the cluster writes this record of a role"));
     }
     caller.use_features(Features::ROLES).await?;

@@ -23,6 +23,8 @@ pub(super) async fn switch_over(caller: &Caller, request: SwitchOverRequest) -> 
     for (field, text) in [("from_node", &request.from_node), ("to_node", &request.to_node)] {
         let node = Some(text).filter(|text| !text.is_empty()).map(|text| node_name(field, text)).transpose()?;
         if node.zip(view.as_ref()).is_some_and(|(node, view)| view.member(&node).is_none()) {
+            // Without quorum, this node's view says nothing about the members.
+            caller.latest_database().await?;
             return Err(ApiError::NotMember { name: text.clone() });
         }
     }

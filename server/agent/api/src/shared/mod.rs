@@ -27,6 +27,7 @@ mod recovery_status;
 pub mod relay;
 pub mod request;
 pub mod retry;
+mod role_changes;
 pub mod settings;
 mod values;
 pub mod watch;

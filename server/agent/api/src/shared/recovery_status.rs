@@ -8,6 +8,17 @@ use quorate_proto::{
 use super::{context::Caller, error::ApiError, recovery_monitor};
 
 impl Caller {
+    /// Returns the instances of all services. A dry run needs no quorum, and then gets none.
+    ///
+    /// # Errors
+    /// Those of [`Self::recovery_status`].
+    pub async fn known_instances(&self, is_dry_run: bool) -> Result<Vec<v1::ServiceInstance>, ApiError> {
+        match self.recovery_status().await {
+            Err(ApiError::QuorumLost) if is_dry_run => Ok(Vec::new()),
+            status => Ok(status?.instances),
+        }
+    }
+
     /// Returns the current state of recovery.
     ///
     /// # Errors

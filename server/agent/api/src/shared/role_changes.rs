@@ -7,16 +7,14 @@ use quorate_core::{
 };
 use quorate_proto::v1::InstanceState;
 
-use super::{ApiError, RecoveryRpc};
+use super::{context::Caller, error::ApiError};
 
-impl RecoveryRpc {
+impl Caller {
     /// Checks the roles in a change of the catalog. A new service may be a removed one under another name.
-    pub(super) async fn check_roles(
-        &self,
-        before: &Catalog,
-        after: &Catalog,
-        is_dry_run: bool,
-    ) -> Result<(), ApiError> {
+    ///
+    /// # Errors
+    /// [`ApiError::ServiceInvalid`], and those of [`Self::known_instances`].
+    pub async fn check_roles(&self, before: &Catalog, after: &Catalog, is_dry_run: bool) -> Result<(), ApiError> {
         if let Some(text) = role_change_error(before, after) {
             return Err(ApiError::ServiceInvalid(text));
         }
