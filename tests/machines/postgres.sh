@@ -201,3 +201,23 @@ slow_test_postgres_commits_after_a_failover_despite_slots_and_queries() {
   REPLICAS=2 await promoted_on pg "n[^${old#n}]"
   await sql "$(promoted_node)" 'insert into t values (1)'
 }
+
+slow_test_postgres_from_a_backup_gets_a_new_timeline() {
+  local node before
+  timeline() { sql "$(promoted_node)" 'select left(pg_walfile_name(pg_current_wal_lsn()), 8)'; }
+  export AWAIT_SECONDS=180
+  load_example quorate
+  prepare_machines
+  set_up
+  await is_settled
+  install -d -m 700 -o postgres "$R/backup"
+  as_postgres "$BIN/pg_basebackup" -N -c fast -h "$(promoted_node)" -D "$R/backup"
+  await q service switchover pg --wait=90s
+  before=$(timeline)
+  await not on "$(promoted_node)" test -e /run/pg-score.pg.reserved
+  q service stop pg --wait=90s
+  for node in n1 n2 n3; do rm -r "$R/$node.disk$DATA" && cp -a "$R/backup" "$R/$node.disk$DATA"; done
+  q service start pg
+  await timeline
+  ((0x$(timeline) > 0x$before))
+}
