@@ -411,6 +411,9 @@ test_renamed_service_is_not_promoted_beside_the_old_one() {
   says 'could be promoted beside new' q restore "$R/backup" --yes
   await says quorate-primary-new q attribute list
   exits 2 'only the cluster' q attribute delete quorate-primary-new
+  q maintenance on --service new --reason test
+  says 'end the maintenance first' q restore "$R/empty" --yes
+  q maintenance off --service new --yes
   q restore "$R/empty" --yes
   await q attribute delete quorate-primary-new
 }

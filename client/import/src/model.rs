@@ -17,6 +17,8 @@ pub struct Cluster {
     pub is_encrypted: bool,
     pub prefers_ipv6: bool,
     pub logs_debug: bool,
+    /// Number of services with a promoted role.
+    pub role_count: usize,
     /// The priorities of the links, by their numbers.
     pub link_priorities: BTreeMap<u8, u32>,
     pub nodes: Vec<Node>,

@@ -63,8 +63,8 @@ impl<'a> Converter<'a> {
         } else if element.id.is_empty() || self.resources.contains_key(element.id.as_str()) {
             element.refuse("the id is missing or repeated");
             return None;
-        } else if self.cluster.services.len().max(self.cluster.devices.len()) >= MAX_SERVICES {
-            element.refuse("a cluster has at most 1,000 services, and as many fence devices");
+        } else if self.is_full(element) {
+            element.refuse("a cluster has at most 1,000 services and roles, and as many fence devices");
             return None;
         }
         let resource = match element.tag.as_str() {
@@ -73,6 +73,14 @@ impl<'a> Converter<'a> {
         };
         self.resources.insert(&element.id, resource.clone());
         Some(resource)
+    }
+
+    /// Returns whether the cluster has no room for a resource. A role counts as a service, and a clone may have one.
+    fn is_full(&self, element: &Element) -> bool {
+        let services = self.cluster.services.len()
+            + self.cluster.role_count
+            + usize::from(matches!(element.tag.as_str(), "clone" | "master"));
+        services.max(self.cluster.devices.len()) >= MAX_SERVICES
     }
 
     fn read_container(&mut self, element: &'a Element, parent: &Scope<'a>) -> Resource {
@@ -139,6 +147,7 @@ impl<'a> Converter<'a> {
             let is_counted = options.instances.is_some() || options.promoted.is_some();
             service.count = if is_counted { Count::Instances(instances) } else { Count::EveryMember };
             service.promoted = options.promoted.map(|count| count.min(instances));
+            self.cluster.role_count += usize::from(service.promoted.is_some());
             if service.promoted.is_some() && matches!(service.kind, Kind::Systemd(_)) {
                 element.refuse("only a resource agent can be promoted");
             } else if service.requires_fencing && !is_counted {

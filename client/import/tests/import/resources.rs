@@ -99,3 +99,17 @@ fn password_among_options_is_a_secret() {
         r#"{ more = "credentials=/etc/d" }"#
     );
 }
+
+#[test]
+fn roles_count_for_the_limit_of_services() {
+    let clones =
+        (0..501).map(|number| format!("<master id='m{number}'>{}</master>", primitive(&format!("a{number}"), "")));
+    let import = cluster(&(primitive("first", "") + &clones.collect::<String>()), "");
+    assert_eq!(text(&import, "services.toml").parse::<Table>().unwrap()["services"].as_table().unwrap().len(), 500);
+}
+
+#[test]
+fn role_without_notifications_is_reported() {
+    let clone = format!("<master id='c'>{}{}</master>", set("meta_attributes", "notify=false"), primitive("a", ""));
+    assert!(text(&cluster(&clone, ""), "report.txt").contains("always notified"));
+}

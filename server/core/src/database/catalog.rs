@@ -172,6 +172,7 @@ impl Catalog {
     /// Restores the catalog of a backup. Instances of unchanged services continue. All other services receive a new
     /// version, since versions may have been used twice.
     pub fn restore(&mut self, backup: &Self) {
+        let disabled = self.disable_unlocated_replicas(backup);
         // Attributes describe the present state of replicas, so those of a backup only fill an empty store.
         let attributes = if self.attributes == Attributes::default() { backup } else { &*self }.attributes.clone();
         let Self { revision, mut services, finished, unsupervised, ticket_origins: origins, mut fencing, .. } =
@@ -184,7 +185,7 @@ impl Catalog {
         services
             .retain(|name, service| backup.services.get(name).is_some_and(|other| service.has_same_definition(other)));
         let changed = backup.services.values().filter(|service| !services.contains_key(&service.name));
-        let changed: Vec<Edit> = changed.cloned().map(Edit::Put).collect();
+        let changed: Vec<Edit> = changed.cloned().map(Edit::Put).chain(disabled).collect();
         *self = Self {
             revision: revision.max(backup.revision),
             services,

@@ -14,7 +14,11 @@ use quorate_agent_runtime::{
 };
 use quorate_backup::{Decoder, Part};
 use quorate_core::{
-    database::{Applied, delay_before_skip},
+    database::{
+        Applied,
+        catalog::{Catalog, Scope},
+        delay_before_skip,
+    },
     types::{ClusterUid, Features},
     values::check_piece,
 };
@@ -91,6 +95,11 @@ impl Restore {
         if let Some(current) = current {
             caller.check_open_probes(&current.rules.catalog, &rules.catalog)?;
             caller.check_roles(&current.rules.catalog, &rules.catalog, self.dry_run).await?;
+            if removes_maintained_role(&current.rules.catalog, &rules.catalog) {
+                let text =
+                    "a restore would remove a promoted role whose service is in maintenance: end the maintenance first";
+                return Err(ApiError::ClusterState { state: "maintenance", text }.into());
+            }
             if caller.info.level > 0 && !current.rules.catalog.in_maintenance.is_empty() {
                 let text = "a restore would end the maintenance, and its tickets could move: end the maintenance first";
                 return Err(ApiError::ClusterState { state: "maintenance", text }.into());
@@ -199,6 +208,12 @@ impl Drop for Staging<'_> {
             tokio::spawn(async move { handle.request(None, discard).await });
         }
     }
+}
+
+/// Returns whether a backup lacks the role of a service in maintenance. Its primary would be demoted, and run on.
+fn removes_maintained_role(current: &Catalog, backup: &Catalog) -> bool {
+    let is_removed = |role| current.services.contains_key(&role) && !backup.services.contains_key(&role);
+    current.in_maintenance.keys().any(|scope| matches!(scope, Scope::Service(name) if is_removed(name.role())))
 }
 
 /// Fails if this voter has no space for `bytes` of values, or another voter is nearly full already.

@@ -1,9 +1,9 @@
 //! Promoted roles in the catalog. Each one is a service that follows from the definition of its replicas.
 
-use alloc::sync::Arc;
+use alloc::{sync::Arc, vec::Vec};
 
-use super::Catalog;
-use crate::types::service::Service;
+use super::{Catalog, Edit, Intent};
+use crate::{database::attributes::AttributeKey, types::service::Service};
 
 impl Catalog {
     /// Adds, updates or removes the role of a service. The role keeps its version where it can, so that a rolling change
@@ -19,6 +19,20 @@ impl Catalog {
         if known.is_none_or(|known| !known.has_same_definition(role)) {
             self.put(role, known.map_or(self.revision, |known| known.version));
         }
+    }
+
+    /// Returns edits that disable the services whose data nodes only a backup knows. Outdated copies could elect a
+    /// primary if the instances have moved since (P4).
+    pub(super) fn disable_unlocated_replicas(&self, backup: &Self) -> Vec<Edit> {
+        let intent = Intent::Disabled("its data may have moved since the backup: check its nodes".into());
+        let unlocated = backup.definitions().filter(|service| {
+            let key = AttributeKey::data_nodes(&service.name);
+            service.role().is_some()
+                && backup.is_wanted(&service.name)
+                && backup.attributes.value(&key).is_some()
+                && (self.attributes.value(&key).is_none() || self.stop_intents.get(&service.name) == Some(&intent))
+        });
+        unlocated.map(|service| Edit::SetIntent(service.name.clone(), Some(intent.clone()))).collect()
     }
 
     /// Returns the services that operators have defined, without their roles.
@@ -94,6 +108,22 @@ mod tests {
         assert_eq!(catalog.errors(), []);
         catalog.apply([Edit::Remove(name("db"))]);
         assert_eq!((catalog.services.len(), score(&catalog), catalog.errors().len()), (1, None, 1));
+    }
+
+    #[test]
+    fn p4_restore_disables_replicas_whose_nodes_are_unknown() {
+        let mut backup = catalog(vec![database(|_| ())]);
+        backup
+            .attributes
+            .set(AttributeKey::data_nodes(&name("db")), Some(Attribute { value: "n1".into(), machine: 0 }));
+        let mut catalog = backup.clone();
+        catalog.restore(&backup);
+        assert!(catalog.is_wanted(&name("db")));
+        catalog.apply([Edit::Remove(name("db"))]);
+        for _ in 0..2 {
+            catalog.restore(&backup);
+            assert!(catalog.services.contains_key("db") && !catalog.is_wanted(&name("db")));
+        }
     }
 
     #[test]
