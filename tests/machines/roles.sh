@@ -494,5 +494,5 @@ test_obstacles_to_a_switchover_are_explained() {
   AT=n2 not says switchover q service why db
   cable n2 down
   AT=n2 await says '1 member' q status
-  AT=n2 says QUORUM_LOST q service switchover db --to n3
+  AT=n2 await says QUORUM_LOST q service switchover db --to n3
 }

@@ -139,7 +139,7 @@ impl RecoveryRpc {
     /// Checks names for a call that needs quorum. Without it, this node's view says nothing about the members.
     async fn check_quorate_members(&self, field: &'static str, names: &[String]) -> Result<(), ApiError> {
         match self.check_members(field, names) {
-            Err(error @ ApiError::NotMember { .. }) => self.0.latest_database().await.and(Err(error)),
+            Err(error @ ApiError::NotMember { .. }) => self.0.recovery_status().await.and(Err(error)),
             result => result,
         }
     }

@@ -24,7 +24,7 @@ pub(super) async fn switch_over(caller: &Caller, request: SwitchOverRequest) -> 
         let node = Some(text).filter(|text| !text.is_empty()).map(|text| node_name(field, text)).transpose()?;
         if node.zip(view.as_ref()).is_some_and(|(node, view)| view.member(&node).is_none()) {
             // Without quorum, this node's view says nothing about the members.
-            caller.latest_database().await?;
+            caller.recovery_status().await?;
             return Err(ApiError::NotMember { name: text.clone() });
         }
     }
