@@ -418,6 +418,31 @@ test_renamed_service_is_not_promoted_beside_the_old_one() {
   await q attribute delete quorate-primary-new
 }
 
+test_removed_service_keeps_the_records_of_its_data() {
+  local name
+  name=$(printf 'a%.0s' {1..40})
+  definition() {
+    echo "[services.$name]
+      command = ['sleep', 'infinity']
+      placement = { preferred = ['$1'], only_preferred = true }
+      promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'] }"
+  }
+  start_cluster
+  definition n1 | apply
+  test -d "$R/n1/services/$name:.0"
+  await says quorate-nodes q attribute list
+  q backup "$R/backup"
+  q service remove "$name" --yes --wait=60s
+  definition n2 | says 'removed service of this name had on n1' q service apply - --dry-run
+  says "restore disables $name" q restore "$R/backup" --yes
+  definition n2 >"$R/moved.toml"
+  await q service apply "$R/moved.toml" --yes
+  q service enable "$name"
+  await says 'may lack data of the one on n1' q service why "$name"
+  q service switchover "$name" --force --wait=60s
+  await says "quorate-nodes-$name.* n2=[0-9a-f]{8}" q attribute list
+}
+
 test_wait_for_lagging_replicas_is_explained() {
   definition() {
     echo "[services.db]
@@ -468,6 +493,17 @@ test_failover_that_waits_for_a_maintenance_is_explained() {
   await says 'quorate maintenance off --node n2' q service why db
   q maintenance off --node n2 --yes
   REPLICAS=2 await promoted_on db n2
+}
+
+test_loss_of_a_primary_in_maintenance_is_reported() {
+  start_cluster
+  apply <<<"[services.db]
+    command = ['sleep', 'infinity']
+    placement.instances = 3
+    promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'hostname | tr -d n'] }"
+  q maintenance on --service db --reason test
+  lose n3
+  await says 'quorate service why db' q status
 }
 
 test_obstacles_to_a_switchover_are_explained() {

@@ -18634,6 +18634,9 @@ pub struct RestoreResponse {
     /// True if the backup chooses voters differently than the cluster did before the restore. The cluster then changes its voters to match.
     #[prost(bool, tag = "9")]
     pub voter_policy_differs: bool,
+    /// The services with a promoted role that the restore disables, since their data may have moved to other nodes after the backup.
+    #[prost(string, repeated, tag = "10")]
+    pub disabled_services: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// Generated client implementations.
 pub mod admin_service_client {

@@ -1210,8 +1210,10 @@ type RestoreResponse struct {
 	ValuesKept bool `protobuf:"varint,8,opt,name=values_kept,json=valuesKept,proto3" json:"values_kept,omitempty"`
 	// True if the backup chooses voters differently than the cluster did before the restore. The cluster then changes its voters to match.
 	VoterPolicyDiffers bool `protobuf:"varint,9,opt,name=voter_policy_differs,json=voterPolicyDiffers,proto3" json:"voter_policy_differs,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The services with a promoted role that the restore disables, since their data may have moved to other nodes after the backup.
+	DisabledServices []string `protobuf:"bytes,10,rep,name=disabled_services,json=disabledServices,proto3" json:"disabled_services,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *RestoreResponse) Reset() {
@@ -1307,6 +1309,13 @@ func (x *RestoreResponse) GetVoterPolicyDiffers() bool {
 	return false
 }
 
+func (x *RestoreResponse) GetDisabledServices() []string {
+	if x != nil {
+		return x.DisabledServices
+	}
+	return nil
+}
+
 var File_quorate_v1_admin_proto protoreflect.FileDescriptor
 
 const file_quorate_v1_admin_proto_rawDesc = "" +
@@ -1392,7 +1401,7 @@ const file_quorate_v1_admin_proto_rawDesc = "" +
 	"\x0eRestoreRequest\x12\x14\n" +
 	"\x05chunk\x18\x01 \x01(\fR\x05chunk\x12(\n" +
 	"\x10from_cluster_uid\x18\x02 \x01(\tR\x0efromClusterUid\x12\x17\n" +
-	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\xf5\x02\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\xa2\x03\n" +
 	"\x0fRestoreResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x127\n" +
 	"\tmade_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bmadeTime\x12\x1f\n" +
@@ -1405,7 +1414,9 @@ const file_quorate_v1_admin_proto_rawDesc = "" +
 	"valueCount\x12\x1f\n" +
 	"\vvalues_kept\x18\b \x01(\bR\n" +
 	"valuesKept\x120\n" +
-	"\x14voter_policy_differs\x18\t \x01(\bR\x12voterPolicyDiffers2\xc8\x04\n" +
+	"\x14voter_policy_differs\x18\t \x01(\bR\x12voterPolicyDiffers\x12+\n" +
+	"\x11disabled_services\x18\n" +
+	" \x03(\tR\x10disabledServices2\xc8\x04\n" +
 	"\fAdminService\x12K\n" +
 	"\bGetAgent\x12\x1b.quorate.v1.GetAgentRequest\x1a\x1c.quorate.v1.GetAgentResponse\"\x04\xe8\xe0\x18\x03\x12W\n" +
 	"\fListSettings\x12\x1f.quorate.v1.ListSettingsRequest\x1a .quorate.v1.ListSettingsResponse\"\x04\xe8\xe0\x18\x03\x12Q\n" +

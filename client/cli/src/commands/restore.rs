@@ -48,6 +48,9 @@ pub async fn run(mut app: App, args: RestoreArgs) -> Result<(), Failure> {
     if response.voter_policy_differs {
         app.out.warn("voter_policy_differs", text::VOTER_POLICY_WARNING);
     }
+    for service in &response.disabled_services {
+        app.out.warn("service_disabled", &text::disabled_warning(service));
+    }
     if !args.dry_run {
         confirm(&history::restore_prompt(&response), args.yes)?;
         response =

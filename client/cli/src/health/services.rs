@@ -21,6 +21,7 @@ pub fn down_services(endpoint: &str, defined: &[v1::DefinedService], recovery: &
             matches!(entry.state(), "failed" | "degraded" | "unplaced")
                 || entry.instances.iter().copied().any(awaits_operator)
                 || entry.role.iter().flat_map(|role| &role.instances).copied().any(awaits_operator)
+                || entry.state() == "waiting" && entry.role.as_ref().is_some_and(|role| role.is_vacant_in_maintenance())
                 || matches!(entry.state(), "starting" | "waiting")
                     && entry.instances.iter().any(|entry| entry.tries > 0)
         })

@@ -109,6 +109,11 @@ impl<'a> RoleStatus<'a> {
         role.unattended && self.replicas.iter().all(|(replica, _)| replica.node_name != role.node_name)
     }
 
+    /// Returns whether maintenance keeps the role from failing over.
+    pub fn is_vacant_in_maintenance(&self) -> bool {
+        !self.is_complete() && self.is_in_maintenance()
+    }
+
     /// Returns whether an instance of a role is promoted, and stays so.
     fn is_settled(&self, role: &v1::ServiceInstance) -> bool {
         role.wanted && role.state() == InstanceState::Ready && !self.lacks_replica(role)

@@ -12,6 +12,13 @@ pub const STALE_WARNING: &str = "the backup is stale: its agent could not confir
 pub const VOTER_POLICY_WARNING: &str = "this backup chooses voters differently than the cluster does now, so a restore may leave \
     fewer copies of the data; check `quorate voters` afterwards";
 
+/// Returns the warning for a replicated service that a restore disables.
+pub fn disabled_warning(service: &str) -> String {
+    format!(
+        "a restore disables {service}, since its data may have moved after the backup: check its nodes, and run `quorate service enable {service}`"
+    )
+}
+
 /// Warning about a backup that does not say whether it has values.
 pub const NO_VALUES_WARNING: &str = "this backup of a release before 0.4.0 has no values, and cannot prove that it is whole; \
     a restore leaves the existing values alone";

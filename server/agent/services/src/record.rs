@@ -9,10 +9,20 @@ use serde::{Deserialize, Serialize};
 
 /// Name of the file.
 const RECORD_FILE: &str = "unit.json";
+/// Length of a service's name above which the folder of its role has a short suffix. The path of a socket is limited.
+const LONG_NAME_BYTES: usize = 32;
 
 /// Returns the name of an instance's folder.
 pub(super) fn folder_name(slot: &Slot) -> String {
-    format!("{}.{}", slot.service, slot.index)
+    instance_folder_name(slot.service.as_str(), slot.index)
+}
+
+/// Returns that name for an instance of a service or a role.
+pub(super) fn instance_folder_name(service: &str, index: u32) -> String {
+    match service.split_once(':') {
+        Some((name, _)) if name.len() > LONG_NAME_BYTES => format!("{name}:.{index}"),
+        _ => format!("{service}.{index}"),
+    }
 }
 
 /// The stored description of an instance.

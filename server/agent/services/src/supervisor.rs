@@ -26,7 +26,7 @@ use super::{
     key_file,
     keys::{self, ServiceKeys},
     launch::StartInputs,
-    record::{Record, folder_name},
+    record::{Record, folder_name, instance_folder_name},
     stand_ins::StandIns,
     strays,
     unit::{ReplicaOrder, Unit, UnitCommand, UnitInputs},
@@ -70,7 +70,7 @@ pub struct ServiceEnv {
 impl ServiceEnv {
     /// The folder of an instance.
     pub(super) fn folder(&self, service: &str, index: u32) -> PathBuf {
-        self.root.join(format!("{service}.{index}"))
+        self.root.join(instance_folder_name(service, index))
     }
 }
 

@@ -91,8 +91,7 @@ impl Attributes {
         }
         let others =
             entries.iter().filter(|(other, _)| **other != key && !other.is_record()).chain([(&key, &attribute)]);
-        let bytes: usize = others.map(|(key, entry)| OVERHEAD_BYTES + key.name.len() + entry.value.len()).sum();
-        let has_room = bytes <= MAX_TOTAL_BYTES || key.is_record();
+        let has_room = total_bytes(others) <= MAX_TOTAL_BYTES || key.is_record();
         if has_room {
             entries.insert(key, attribute);
         }
@@ -115,13 +114,29 @@ impl Attributes {
         }
     }
 
-    /// Deletes the promotion scores of a service, and the records of its nodes and its handover.
+    /// Deletes the promotion scores of a service. Its data outlasts it, so its records stay while there is room.
     pub fn remove_service(&mut self, service: &ServiceName) {
-        let names = [score_name(service), AttributeKey::handover(service).name, AttributeKey::data_nodes(service).name];
-        if self.0.keys().any(|key| names.contains(&key.name)) {
-            Arc::make_mut(&mut self.0).retain(|key, _| !names.contains(&key.name));
+        let name = score_name(service);
+        if self.0.keys().any(|key| key.name == name) {
+            Arc::make_mut(&mut self.0).retain(|key, _| key.name != name);
+        }
+        if total_bytes(self.iter().filter(|(key, _)| key.is_record())) > MAX_TOTAL_BYTES {
+            self.remove_records(service);
         }
     }
+
+    /// Deletes the records of a service's nodes and of its last primary.
+    pub fn remove_records(&mut self, service: &ServiceName) {
+        for key in [AttributeKey::data_nodes(service), AttributeKey::handover(service)] {
+            if self.0.contains_key(&key) {
+                self.set(key, None);
+            }
+        }
+    }
+}
+
+fn total_bytes<'a>(entries: impl Iterator<Item = (&'a AttributeKey, &'a Attribute)>) -> usize {
+    entries.map(|(key, entry)| OVERHEAD_BYTES + key.name.len() + entry.value.len()).sum()
 }
 
 impl Attribute {

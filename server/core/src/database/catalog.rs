@@ -255,6 +255,9 @@ impl Catalog {
     fn put(&mut self, service: &Service, version: u64) {
         if !self.services.contains_key(&service.name) {
             self.fencing.unprobed.insert(service.name.clone());
+            if service.role().is_none() && !service.name.is_role() {
+                self.attributes.remove_records(&service.name);
+            }
         }
         let old_fingerprint = self.services.get(&service.name).map(|old| old.resource.fingerprint);
         // Without a duty or a suspect, no old instance can hold the new resource, so only storage records the revision.

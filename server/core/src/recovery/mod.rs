@@ -71,7 +71,8 @@ use member::Member;
 pub use member::{FenceEvent, FenceWork};
 pub use primary::{
     Absences, Conditions, DutySupport, FenceStage, NodeFencing, RETURN_TIME, SwitchoverPlan, Tickets, failover_times,
-    fence_waits, freeze_warning, new_service_with_role, role_change_error, runner_releases, storage_warning,
+    fence_waits, freeze_warning, new_service_with_role, removes_maintained_role, role_change_error, runner_releases,
+    storage_warning,
 };
 use primary::{Outbox, Primary};
 

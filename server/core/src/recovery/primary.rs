@@ -37,6 +37,7 @@ mod orders;
 mod outages;
 mod probes;
 mod records;
+mod resync;
 mod role_changes;
 mod roles;
 mod rolling;
@@ -62,7 +63,7 @@ pub use self::{
     fence_status::{FenceStage, NodeFencing, freeze_warning, storage_warning},
     fencing::{Absences, Conditions, DutySupport, RETURN_TIME},
     forecast::{failover_times, fence_waits},
-    role_changes::{new_service_with_role, role_change_error},
+    role_changes::{new_service_with_role, removes_maintained_role, role_change_error},
     switchover::SwitchoverPlan,
     tickets::Tickets,
 };

@@ -618,6 +618,7 @@ class RestoreResponse(_message.Message):
     VALUE_COUNT_FIELD_NUMBER: _builtins.int
     VALUES_KEPT_FIELD_NUMBER: _builtins.int
     VOTER_POLICY_DIFFERS_FIELD_NUMBER: _builtins.int
+    DISABLED_SERVICES_FIELD_NUMBER: _builtins.int
     cluster_uid: _builtins.str
     """Unique identity of the cluster in the backup (a UUID)."""
     epoch: _builtins.int
@@ -640,6 +641,10 @@ class RestoreResponse(_message.Message):
     def made_time(self) -> _timestamp_pb2.Timestamp:
         """Time at which the backup was made, by the clock of the agent that made it."""
 
+    @_builtins.property
+    def disabled_services(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """The services with a promoted role that the restore disables, since their data may have moved to other nodes after the backup."""
+
     def __init__(
         self,
         *,
@@ -652,10 +657,11 @@ class RestoreResponse(_message.Message):
         value_count: _builtins.int = ...,
         values_kept: _builtins.bool = ...,
         voter_policy_differs: _builtins.bool = ...,
+        disabled_services: _abc.Iterable[_builtins.str] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header", "made_time", b"made_time"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_uid", b"cluster_uid", "epoch", b"epoch", "header", b"header", "made_time", b"made_time", "program_version", b"program_version", "record_count", b"record_count", "value_count", b"value_count", "values_kept", b"values_kept", "voter_policy_differs", b"voter_policy_differs"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_uid", b"cluster_uid", "disabled_services", b"disabled_services", "epoch", b"epoch", "header", b"header", "made_time", b"made_time", "program_version", b"program_version", "record_count", b"record_count", "value_count", b"value_count", "values_kept", b"values_kept", "voter_policy_differs", b"voter_policy_differs"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

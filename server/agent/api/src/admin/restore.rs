@@ -14,11 +14,8 @@ use quorate_agent_runtime::{
 };
 use quorate_backup::{Decoder, Part};
 use quorate_core::{
-    database::{
-        Applied,
-        catalog::{Catalog, Scope},
-        delay_before_skip,
-    },
+    database::{Applied, delay_before_skip},
+    recovery::removes_maintained_role,
     types::{ClusterUid, Features},
     values::check_piece,
 };
@@ -92,7 +89,9 @@ impl Restore {
         caller.check_features(rules.features).await?;
         // A dry run needs no quorum.
         let current = if self.dry_run { caller.database().await.ok() } else { Some(caller.latest_database().await?) };
+        let mut disabled_services = Vec::new();
         if let Some(current) = current {
+            disabled_services.extend(current.rules.catalog.unlocated_replicas(&rules.catalog).map(ToString::to_string));
             caller.check_open_probes(&current.rules.catalog, &rules.catalog)?;
             caller.check_roles(&current.rules.catalog, &rules.catalog, self.dry_run).await?;
             if removes_maintained_role(&current.rules.catalog, &rules.catalog) {
@@ -158,6 +157,7 @@ impl Restore {
             value_count: values.unwrap_or_default(),
             values_kept: values.is_none(),
             voter_policy_differs,
+            disabled_services,
         })
     }
 
@@ -208,12 +208,6 @@ impl Drop for Staging<'_> {
             tokio::spawn(async move { handle.request(None, discard).await });
         }
     }
-}
-
-/// Returns whether a backup lacks the role of a service in maintenance. Its primary would be demoted, and run on.
-fn removes_maintained_role(current: &Catalog, backup: &Catalog) -> bool {
-    let is_removed = |role| current.services.contains_key(&role) && !backup.services.contains_key(&role);
-    current.in_maintenance.keys().any(|scope| matches!(scope, Scope::Service(name) if is_removed(name.role())))
 }
 
 /// Fails if this voter has no space for `bytes` of values, or another voter is nearly full already.

@@ -27,8 +27,8 @@ use quorate_proto::{
 use super::{
     ApiError, MAX_ATTEMPTS, RecoveryRpc, rights,
     safeguards::{
-        fence_wait_warnings, fencing_warning, group_warning, growth_warning, loss_timeout_warning, preference_warning,
-        replica_warning, rolling_warning, shrink_warning, stop_timeout_warning, ticket_warning,
+        fence_wait_warnings, fencing_warning, group_warning, growth_warning, inheritance_warning, loss_timeout_warning,
+        preference_warning, replica_warning, rolling_warning, shrink_warning, stop_timeout_warning, ticket_warning,
     },
 };
 
@@ -89,6 +89,7 @@ impl RecoveryRpc {
                 loss_timeout_warning,
                 replica_warning,
                 growth_warning,
+                inheritance_warning,
             ] {
                 response.warnings.extend(services.values().filter_map(|service| warning(catalog, &changed, service)));
             }

@@ -6,6 +6,7 @@ use quorate_agent_definition as definition;
 use quorate_core::{
     database::{
         Database,
+        attributes::AttributeKey,
         catalog::{Catalog, Edit},
         fencing::{FenceChange, format_names},
     },
@@ -250,6 +251,17 @@ pub(super) fn growth_warning(before: &Catalog, _: &Catalog, service: &Service) -
         let name = &service.name;
         format!("service {name}: with more instances, a failover can promote one that lacks writes, unless promoted.min_ready is {needed}")
     })
+}
+
+/// Returns a warning if a new service with a role takes over the records of a removed one.
+pub(super) fn inheritance_warning(before: &Catalog, _: &Catalog, service: &Service) -> Option<String> {
+    let name = &service.name;
+    service.role().filter(|_| !before.services.contains_key(name))?;
+    let record = before.attributes.value(&AttributeKey::data_nodes(name))?;
+    let nodes = Vec::from_iter(record.split([' ', '=']).step_by(2)).join(", ");
+    Some(format!(
+        "service {name}: it continues with the data that a removed service of this name had on {nodes}; on other nodes, its first promotion needs `quorate service switchover {name} --force`"
+    ))
 }
 
 /// Returns a warning if a single instance, such as an address, is placed with any replica and not with the promoted one.

@@ -35,7 +35,7 @@ pub(super) async fn list(caller: &Caller, name: String) -> Result<Vec<v1::Attrib
     Ok(read(caller, AttributeQuery { name, node: String::new() }).await?.attributes.into_iter().map(public).collect())
 }
 
-/// Returns whether the service of a record is not defined. A restore keeps such records, in case the service returns.
+/// Returns whether the service of a record is not defined. Such records stay, in case the service returns.
 async fn lacks_service(caller: &Caller, record: &AttributeKey) -> Result<bool, ApiError> {
     let catalog = caller.latest_database().await?.rules.catalog;
     Ok(catalog

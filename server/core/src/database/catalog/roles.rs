@@ -3,7 +3,14 @@
 use alloc::{sync::Arc, vec::Vec};
 
 use super::{Catalog, Edit, Intent};
-use crate::{database::attributes::AttributeKey, types::service::Service};
+use crate::{
+    database::attributes::AttributeKey,
+    types::{ServiceName, service::Service},
+};
+
+fn unlocated_intent() -> Intent {
+    Intent::Disabled("its data may have moved since the backup: check its nodes".into())
+}
 
 impl Catalog {
     /// Adds, updates or removes the role of a service. The role keeps its version where it can, so that a rolling change
@@ -21,18 +28,22 @@ impl Catalog {
         }
     }
 
-    /// Returns edits that disable the services whose data nodes only a backup knows. Outdated copies could elect a
+    /// Returns the services of a backup whose data nodes this catalog has not tracked. Outdated copies could elect a
     /// primary if the instances have moved since (P4).
+    pub fn unlocated_replicas<'a>(&self, backup: &'a Self) -> impl Iterator<Item = &'a ServiceName> {
+        let names = backup.definitions().filter(|service| service.role().is_some()).map(|service| &service.name);
+        names.filter(|name| {
+            let key = AttributeKey::data_nodes(name);
+            let is_tracked = self.services.contains_key(&name.role())
+                && self.attributes.value(&key).is_some()
+                && self.stop_intents.get(*name) != Some(&unlocated_intent());
+            backup.is_wanted(name) && backup.attributes.value(&key).is_some() && !is_tracked
+        })
+    }
+
+    /// Returns edits that disable those services.
     pub(super) fn disable_unlocated_replicas(&self, backup: &Self) -> Vec<Edit> {
-        let intent = Intent::Disabled("its data may have moved since the backup: check its nodes".into());
-        let unlocated = backup.definitions().filter(|service| {
-            let key = AttributeKey::data_nodes(&service.name);
-            service.role().is_some()
-                && backup.is_wanted(&service.name)
-                && backup.attributes.value(&key).is_some()
-                && (self.attributes.value(&key).is_none() || self.stop_intents.get(&service.name) == Some(&intent))
-        });
-        unlocated.map(|service| Edit::SetIntent(service.name.clone(), Some(intent.clone()))).collect()
+        self.unlocated_replicas(backup).map(|name| Edit::SetIntent(name.clone(), Some(unlocated_intent()))).collect()
     }
 
     /// Returns the services that operators have defined, without their roles.
@@ -123,6 +134,19 @@ mod tests {
         for _ in 0..2 {
             catalog.restore(&backup);
             assert!(catalog.services.contains_key("db") && !catalog.is_wanted(&name("db")));
+        }
+    }
+
+    #[test]
+    fn p4_records_outlast_a_removal_while_they_have_room_and_no_plain_service_takes_the_name() {
+        let key = AttributeKey::data_nodes(&name("db"));
+        for (bytes, successor, is_kept) in
+            [(9, database(|_| ()), true), (9, service("db", &[]), false), (1 << 20, database(|_| ()), false)]
+        {
+            let mut catalog = catalog(vec![database(|_| ())]);
+            catalog.attributes.set(key.clone(), Some(Attribute { value: "n".repeat(bytes), machine: 0 }));
+            catalog.apply([Edit::Remove(name("db")), Edit::Put(successor.into())]);
+            assert_eq!(catalog.attributes.value(&key).is_some(), is_kept);
         }
     }
 

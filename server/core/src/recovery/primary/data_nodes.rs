@@ -81,10 +81,13 @@ impl Primary {
         }
     }
 
-    /// Returns the note for a ready replica that takes the place of another, and does not count yet.
+    /// Returns the note for a ready replica that has restarted or takes the place of another, and still lags.
     pub(in crate::recovery) fn catch_up_wait(&self, slot: &Slot, node: &NodeName) -> Option<String> {
         self.replica(&slot.service, node)?;
         let (service, count) = self.services_with_data().find(|(service, _)| service.name == slot.service)?;
+        if self.is_ready(slot, node) && self.awaits_resync(service, node) {
+            return Some("catches up after its restart, for at most its start_timeout".into());
+        }
         let is_behind = self.replacements(&service.name, count).contains(node);
         is_behind.then(|| "catches up, and does not count for promoted.min_ready yet".into())
     }
@@ -110,7 +113,7 @@ impl Primary {
         self.roles.catch_up_targets = targets.collect();
     }
 
-    fn has_caught_up(&self, service: &Service, node: &NodeName) -> bool {
+    pub(super) fn has_caught_up(&self, service: &Service, node: &NodeName) -> bool {
         let Some((replicas, rules)) = service.role().and_then(|role| role.as_role()) else { return false };
         let target = self
             .roles

@@ -4,7 +4,7 @@ use alloc::{format, string::String};
 
 use super::handover_records::{HandoverKind, HandoverRecord};
 use crate::{
-    database::catalog::Catalog,
+    database::catalog::{Catalog, Scope},
     types::service::{Count, Service},
 };
 
@@ -24,6 +24,16 @@ pub fn role_change_error(before: &Catalog, after: &Catalog) -> Option<String> {
 pub fn new_service_with_role<'a>(before: &Catalog, after: &'a Catalog) -> Option<&'a Service> {
     let is_new = |service: &&Service| service.role().is_some() && !before.services.contains_key(&service.name);
     after.definitions().map(AsRef::as_ref).find(is_new)
+}
+
+/// Returns whether a backup lacks the role of a service in maintenance. Its primary would be demoted, and run on.
+#[must_use]
+pub fn removes_maintained_role(current: &Catalog, backup: &Catalog) -> bool {
+    let is_removed = |role: &_| current.services.contains_key(role) && !backup.services.contains_key(role);
+    current.in_maintenance.keys().any(|scope| matches!(scope, Scope::Service(name) if is_removed(&name.role())))
+        || current.unsupervised.iter().any(|(slot, node)| {
+            slot.service.is_role() && is_removed(&slot.service) && current.is_maintained(&slot.service, node)
+        })
 }
 
 /// Returns an error if a new service with a role may be a removed one under another name.

@@ -17,7 +17,7 @@ use alloc::{
 
 use super::{
     Primary, elections::RunningElection, handover::FailedHandover, handover_records::HandoverRecord,
-    switchover::RunningSwitchover,
+    resync::SyncStates, switchover::RunningSwitchover,
 };
 use crate::{
     database::attributes::{Attribute, AttributeKey},
@@ -44,6 +44,7 @@ pub(super) struct Roles {
     pub(super) last_holders: BTreeMap<ServiceName, (NodeName, i64)>,
     /// For each service of replicas: its active nodes, and the score with which one of them has caught up.
     pub(super) catch_up_targets: BTreeMap<ServiceName, (BTreeSet<NodeName>, i64)>,
+    pub(super) sync_states: SyncStates,
     /// The failed handover of each role.
     pub(super) failed_handovers: BTreeMap<ServiceName, FailedHandover>,
     /// The record of each role. Its attribute may be on its way.

@@ -231,7 +231,9 @@ impl Primary {
         {
             let unit = self.unit(slot, node);
             if self.catalog.is_maintained(&service.name, node)
-                || self.is_ready(slot, node) && unit.is_some_and(|unit| !unit.safety.is_recent)
+                || self.is_ready(slot, node)
+                    && unit.is_some_and(|unit| !unit.safety.is_recent)
+                    && !self.awaits_resync(service, node)
             {
                 continue;
             }

@@ -73,6 +73,9 @@ impl Cluster {
             }
             self.write_record();
             self.advance(100);
+            self.with_node(&self.primary(), |recovery, now, out| {
+                drop(recovery.on_conditions(now, <_>::default(), false, out))
+            });
         }
     }
 

@@ -241,3 +241,19 @@ fn moved_replica_is_said_to_catch_up_before_its_record_is_written() {
     let primary = cluster.nodes[&cluster.primary()].primary.as_ref().unwrap();
     assert_eq!(["n2", "n4"].map(|host| primary.catch_up_wait(&slot, &node(host)).is_some()), [false, true]);
 }
+
+#[test]
+fn p4_service_that_is_applied_again_returns_to_its_data() {
+    let mut cluster = Cluster::new(&NODES, vec![database(2)]);
+    cluster.run_with_scores([5; 3], 5);
+    cluster.direct(Directive::Move(cluster.replica_on("n3").unwrap(), node("n1"))).unwrap();
+    cluster.run_with_scores([5; 3], 10);
+    for edit in [Edit::Remove(name("db")), Edit::Put(database(2).into())] {
+        cluster.edit(vec![edit]);
+        cluster.run_with_scores([9, 9, 5], 10);
+    }
+    assert_eq!(NODES.map(|host| cluster.replica_on(host).is_some()), [true, true, false]);
+    assert!(
+        cluster.nodes[&cluster.primary()].primary.as_ref().unwrap().replica_statuses().iter().any(|of| of.is_promoted)
+    );
+}

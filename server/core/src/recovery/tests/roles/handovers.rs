@@ -428,3 +428,23 @@ fn new_definition_reaches_the_replicas_while_a_handover_waits() {
     cluster.run_with_scores([9, 9, 5], 10);
     assert_eq!((cluster.host("vip").as_deref(), cluster.replica_on("n1")), (Some("n2"), None));
 }
+
+#[test]
+fn u8_rolling_change_waits_until_a_restarted_replica_has_caught_up_or_its_time_is_over() {
+    for (score, seconds) in [(9, 30), (5, 300)] {
+        let database = Service { start_timeout: Duration::from_secs(100), ..database(3) };
+        let mut cluster = Cluster::new(&NODES, vec![database.clone(), address()]);
+        cluster.run_with_scores([9, 5, 5], 5);
+        cluster.run_with_scores([9; 3], 5);
+        cluster.take_log();
+        cluster.edit(vec![Edit::Put(database.into())]);
+        cluster.run_with_scores([9, 5, 5], 30);
+        assert_eq!(cluster.take_log().iter().filter(|line| line.contains(": start db")).count(), 1);
+        cluster.end_process(&node("n1"), &slot("vip"), "killed");
+        cluster.run_with_scores([9, 5, 5], 5);
+        assert_eq!(cluster.host("vip").as_deref(), Some("n1"), "the wait holds up no other service");
+        cluster.run_with_scores([9, score, score], seconds);
+        let log = cluster.log.clone();
+        assert_eq!(Vec::from_iter(cluster.take_promotions().iter().map(|host| host == "n1")), [score < 9], "{log:?}");
+    }
+}
