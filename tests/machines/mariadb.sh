@@ -34,8 +34,8 @@ database_test_mariadb_changes_roles() {
     ocf.parameters = { config = '/var/lib/mysql/node.cnf', replication_user = 'repl', replication_passwd = 'secret' }"
 }
 
-# Starts the example, and writes one row on n1.
-start_mariadb_example() {
+# Starts a cluster, and writes the service of the example to mariadb.toml.
+prepare_mariadb_example() {
   local node example=$HERE/../examples/mariadb
   export KIND=mariadb
   create_mariadb
@@ -48,8 +48,26 @@ start_mariadb_example() {
   name_machines
   start_cluster
   cp "$example/mariadb-role" "$R"
-  sed "s,mariadb-role,$R/&,; \$a preferred = ['n1']" "$example/services.toml" | apply
+  sed "s,mariadb-role,$R/&,; \$a preferred = ['n1']" "$example/services.toml" >"$R/mariadb.toml"
+}
+
+# Starts the example, and writes one row on n1.
+start_mariadb_example() {
+  prepare_mariadb_example
+  apply <"$R/mariadb.toml"
   writes_on n1 1
+}
+
+database_test_mariadb_refuses_an_existing_table_without_transactions() {
+  local node
+  prepare_mariadb_example
+  for node in n1 n2 n3; do
+    on $node mariadbd --defaults-file=/var/lib/mysql/node.cnf --user=mysql --skip-log-bin --bootstrap <<<'create table test.old (n int) engine = myisam;'
+  done
+  q service apply "$R/mariadb.toml" --yes
+  await says 'table test.old could diverge' q recovery
+  for node in n1 n2 n3; do await mariadb $node 'set sql_log_bin = 0; alter table test.old engine = innodb'; done
+  await mariadb_is_primary n1
 }
 
 database_test_mariadb_with_gtids_skips_no_write() {

@@ -18,6 +18,17 @@ database_test_postgres_keeps_confirmed_rows() {
   (($(awk '$1 == "direct" { last = $3 } END { print "0x" last }' "$R/writes") > 20))
 }
 
+database_test_postgres_keeps_the_unlogged_rows_of_an_existing_database() {
+  load_example
+  prepare_machines
+  local -x OCF_RESKEY_bindir=$BIN OCF_RESKEY_pgdata=$R/n1.disk$DATA QUORATE_PROMOTED_NODES=''
+  as_postgres "$BIN/initdb" --no-sync "$OCF_RESKEY_pgdata"
+  as_postgres "$BIN/postgres" --single -D "$OCF_RESKEY_pgdata" postgres <<<'create unlogged table t as select 1'
+  exits 1 'would empty its unlogged tables' /usr/local/sbin/pg-rewind
+  as_postgres touch "$OCF_RESKEY_pgdata/quorate-started"
+  /usr/local/sbin/pg-rewind
+}
+
 slow_test_postgres_returns_after_fencing() {
   export AWAIT_SECONDS=180
   load_example steps fencing
