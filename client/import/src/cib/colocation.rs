@@ -83,7 +83,8 @@ impl Converter<'_> {
                 .last()
                 .filter(|_| !target.is_role)
                 .map_or(Ok(()), |last| self.require(service, *last, element))
-        } else if self.runs_with(service, partner)
+        } else if self.chain(service).contains(&target)
+            || self.runs_with(service, partner) && !self.may_avoid_role(service, partner)
             || self.runs_with(partner, service)
             || self.root(service) == self.root(partner) && self.is_on_one_node(self.root(service))
         {
@@ -140,6 +141,11 @@ impl Converter<'_> {
             self.cluster.services[from.service].with = Some(to);
         }
         is_possible
+    }
+
+    /// Returns whether a service needs only one of a clone's nodes, and the clone has several.
+    fn may_avoid_role(&self, service: usize, clone: usize) -> bool {
+        self.is_on_one_node(Target::service(service)) && !self.is_on_one_node(Target::service(clone))
     }
 
     fn runs_with(&self, service: usize, other: usize) -> bool {

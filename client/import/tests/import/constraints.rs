@@ -21,6 +21,18 @@ fn colocation_against_the_order_is_reversed() {
 }
 
 #[test]
+fn service_with_a_clone_can_avoid_only_its_role() {
+    let avoid = |role| {
+        constrained(
+            &(with("a", "m")
+                + &format!("<rsc_colocation rsc='a' with-rsc='m' with-rsc-role='{role}' score='-INFINITY'/>")),
+        )
+    };
+    assert_eq!(key(&avoid("Promoted"), "a.placement.apart"), r#"["p:promoted"]"#);
+    assert_ne!(refusals(&avoid("Started")), [""; 0]);
+}
+
+#[test]
 fn second_colocation_extends_the_chain() {
     let import = constrained(&(with("a", "b") + &with("a", "c") + &with("b", "c")));
     assert_eq!(refusals(&import), [""; 0]);
