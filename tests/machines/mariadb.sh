@@ -58,7 +58,7 @@ start_mariadb_example() {
   writes_on n1 1
 }
 
-database_test_mariadb_refuses_an_existing_table_without_transactions() {
+database_test_mariadb_refuses_filters_and_tables_without_transactions() {
   local node
   prepare_mariadb_example
   for node in n1 n2 n3; do
@@ -68,6 +68,12 @@ database_test_mariadb_refuses_an_existing_table_without_transactions() {
   await says 'table test.old could diverge' q recovery
   for node in n1 n2 n3; do await mariadb $node 'set sql_log_bin = 0; alter table test.old engine = innodb'; done
   await mariadb_is_primary n1
+  await mariadb_follows n2 n1
+  mariadb n2 "stop slave; set global replicate_wild_ignore_table = 'test.%'"
+  await says 'remove the filter.* replicate_wild_ignore_table' q status
+  echo binlog_do_db=test >>"$R/n3.disk/etc/mysql/my.cnf"
+  on n3 pkill mariadbd
+  await says 'remove the filter.* binlog_do_db' q -o json recovery
 }
 
 database_test_mariadb_with_gtids_skips_no_write() {

@@ -29,6 +29,27 @@ database_test_postgres_keeps_the_unlogged_rows_of_an_existing_database() {
   /usr/local/sbin/pg-rewind
 }
 
+slow_test_postgres_replicas_with_a_password_get_the_higher_limits_of_their_primary() {
+  local old new other
+  export AWAIT_SECONDS=180
+  load_example quorate
+  prepare_machines
+  set_up
+  await promoted_on pg .
+  old=$(promoted_node) && new=$(others "$old" | sed -n 1p)
+  await sql "$old" "alter user postgres password 'secret'"
+  for other in n1 n2 n3; do
+    install -o postgres -m 600 /dev/stdin "$R/$other.disk/var/lib/postgresql/.pgpass" <<<'*:*:*:postgres:secret'
+    sed -i '/^host/s/trust/scram-sha-256/' "$R/$other.disk$DATA/pg_hba.conf"
+  done
+  sql "$new" 'alter system set max_locks_per_transaction = 99'
+  q drain "$new" --reason test --wait=90s
+  q undrain "$new" --wait=90s
+  await q service switchover pg --to "$new" --wait=90s
+  await sql "$new" 'create table if not exists t (i int)'
+  for other in $(others "$new"); do await says '^99$' sql "$other" 'select from t; show max_locks_per_transaction'; done
+}
+
 slow_test_postgres_returns_after_fencing() {
   export AWAIT_SECONDS=180
   load_example steps fencing

@@ -290,7 +290,7 @@ database_test_redis_agent_with_the_script_starts_unpromoted_and_keeps_the_time()
   export REDISCLI_AUTH=secret
   KIND=redis writes_on n1 1
   says ':S .*Ready to accept' on n2 cat /var/lib/redis/log
-  await on n1 test -e /var/lib/redis/has-role
+  await on n1 test -e /var/lib/redis/quorate-6379.has-role
   q maintenance on --node n1 --reason test
   for _ in 1 2 3; do
     time=$(on n1 redis-cli get quorate:time)
@@ -305,10 +305,32 @@ database_test_redis_agent_with_the_script_starts_unpromoted_and_keeps_the_time()
   on n1 redis-cli shutdown
   on n2 redis-cli replicaof no one
   redis_write n2 2
-  await on n2 test -s /var/lib/redis/by-hand
+  await on n2 test -s /var/lib/redis/quorate-6379.by-hand
   on n2 redis-cli shutdown
   q maintenance off --yes
   await redis_has n1 2
+}
+
+database_test_redis_script_tells_two_databases_apart() {
+  local node
+  install_redis_role
+  own_folder /var/lib/redis redis
+  for node in n1 n2 n3; do install -d -o redis "$R/$node.disk/var/lib/redis/"{a,b}; done
+  printf '%s\n' 'dir "/var/lib/redis/a"' 'protected-mode no' 'appendonly yes' >"$R/common.conf"
+  printf '%s\n' "include $R/common.conf" 'port 6380' 'replicaof 127.0.0.1 1' >"$R/a.conf"
+  name_machines
+  start_cluster
+  sed -n '/test: file redis.toml/,/^min_ready/p' "$HERE/../../docs/guides/promoted-roles.md" |
+    sed "1,2d; s,redis-role,$R/&,; 3a environment = { REDISCLI_AUTH = 'a \"b', REDIS_PORT = '6381', REDIS_DIR = '/var/lib/redis/b' }" | apply
+  apply <<<"[services.a]
+    ocf = { agent = 'heartbeat:redis', parameters = { config = '$R/a.conf', port = '6380', socket_name = 'a.sock' } }
+    placement.instances = 3
+    promoted = { score = ['$R/redis-role', 'score'], pre_start = ['$R/redis-role', 'pre-start'], preferred = ['n2'] }"
+  await says '^[0-9]+ ' on n3 redis-cli -p 6380 get quorate:time
+  await says '^[0-9]+ ' on n3 redis-cli -p 6381 -a 'a "b' get quorate:time
+  says NOAUTH on n3 redis-cli -p 6381 ping
+  on n2 test -e /var/lib/redis/a/quorate-6380.has-role
+  on n1 test -e /var/lib/redis/b/quorate-6381.has-role
 }
 
 database_test_redis_script_of_the_guide_stamps_only_its_primary() {
@@ -441,6 +463,37 @@ test_removed_service_keeps_the_records_of_its_data() {
   await says 'may lack data of the one on n1' q service why "$name"
   q service switchover "$name" --force --wait=60s
   await says "quorate-nodes-$name.* n2=[0-9a-f]{8}" q attribute list
+}
+
+test_broken_score_halts_at_the_first_replica() {
+  definition() {
+    echo "[services.db]
+      command = ['sleep', 'infinity']
+      placement.instances = 3
+      start_timeout = '10s'
+      promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'echo >>$R/scores.\$QUORATE_NODE; $1'], min_ready = 2 }"
+  }
+  start_cluster
+  definition 'echo 1' | apply
+  rm "$R"/scores.*
+  await says '^ *(9|[1-9][0-9]+) total' wc -l "$R"/scores.n{1,2,3}
+  definition 'exit 7' | exits 10 halted apply
+  await says 'cannot fail over.*exited with 7' q status
+  says 'exited with 7' q service why db
+  is '[.recovery.replicas[] | select(.score)] | length == 2' recovery
+  q service rollback db --wait=90s
+}
+
+test_stalled_replica_and_the_drain_of_the_last_one_are_reported() {
+  start_cluster
+  apply <<<"[services.db]
+    command = ['sleep', 'infinity']
+    placement.instances = 3
+    promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', '[ \$QUORATE_NODE = n1 ] && date +%s || echo 1'] }"
+  not says 'last replica' q drain n3 --reason test --wait=60s
+  await says '! db does not replicate to n2:' q status
+  says 'db loses its last replica' q recovery what-if --drain n2
+  says 'db loses its last replica' q drain n2 --reason test
 }
 
 test_wait_for_lagging_replicas_is_explained() {

@@ -9,7 +9,7 @@ use std::iter::successors;
 use quorate::v1::{self, InstanceState, RecoveryStage, ServiceIntent, placement::Count};
 
 pub use self::diagnosis::{Cause, Diagnosis, describe_failed_stop, describe_obstacles, describe_rollout, diagnose};
-pub use self::role::{RoleStatus, is_role, role_name, role_token, without_role};
+pub use self::role::{RoleStatus, is_role, last_copies, role_name, role_token, without_role};
 use crate::formatting::{enum_name, escape};
 
 /// All services as defined, and the state of recovery.

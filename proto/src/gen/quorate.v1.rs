@@ -8715,6 +8715,9 @@ pub struct Replica {
     /// Score of the instance; unset if it has none.
     #[prost(sint64, optional, tag = "4")]
     pub score: ::core::option::Option<i64>,
+    /// True if the score command has printed the same number for 20 s after the score of the promoted instance has risen above it.
+    #[prost(bool, tag = "5")]
+    pub stalled: bool,
 }
 /// A rolling change.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -3889,7 +3889,9 @@ type Replica struct {
 	// True if the instance is promoted.
 	Promoted bool `protobuf:"varint,3,opt,name=promoted,proto3" json:"promoted,omitempty"`
 	// Score of the instance; unset if it has none.
-	Score         *int64 `protobuf:"zigzag64,4,opt,name=score,proto3,oneof" json:"score,omitempty"`
+	Score *int64 `protobuf:"zigzag64,4,opt,name=score,proto3,oneof" json:"score,omitempty"`
+	// True if the score command has printed the same number for 20 s after the score of the promoted instance has risen above it.
+	Stalled       bool `protobuf:"varint,5,opt,name=stalled,proto3" json:"stalled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3950,6 +3952,13 @@ func (x *Replica) GetScore() int64 {
 		return *x.Score
 	}
 	return 0
+}
+
+func (x *Replica) GetStalled() bool {
+	if x != nil {
+		return x.Stalled
+	}
+	return false
 }
 
 // A rolling change.
@@ -6224,12 +6233,13 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\brollouts\x18\x10 \x03(\v2\x13.quorate.v1.RolloutR\brollouts\x12#\n" +
 	"\rshutting_down\x18\x11 \x01(\bR\fshuttingDown\x12>\n" +
 	"\ffailed_stops\x18\x12 \x03(\v2\x1b.quorate.v1.ServiceInstanceR\vfailedStops\x12/\n" +
-	"\breplicas\x18\x13 \x03(\v2\x13.quorate.v1.ReplicaR\breplicas\"\x81\x01\n" +
+	"\breplicas\x18\x13 \x03(\v2\x13.quorate.v1.ReplicaR\breplicas\"\x9b\x01\n" +
 	"\aReplica\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1b\n" +
 	"\tnode_name\x18\x02 \x01(\tR\bnodeName\x12\x1a\n" +
 	"\bpromoted\x18\x03 \x01(\bR\bpromoted\x12\x19\n" +
-	"\x05score\x18\x04 \x01(\x12H\x00R\x05score\x88\x01\x01B\b\n" +
+	"\x05score\x18\x04 \x01(\x12H\x00R\x05score\x88\x01\x01\x12\x18\n" +
+	"\astalled\x18\x05 \x01(\bR\astalledB\b\n" +
 	"\x06_score\"^\n" +
 	"\aRollout\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12!\n" +

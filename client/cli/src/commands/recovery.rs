@@ -9,7 +9,7 @@ use tokio::time::{Instant, MissedTickBehavior};
 
 use super::disconnected_note;
 use super::recovery_wait::{
-    NO_LEADER, RecoveryGoal, ServiceSet, await_recovery, check_running, check_still_running, ready_before_change,
+    NO_LEADER, RecoveryGoal, ServiceSet, await_recovery, check_running, check_still_running, ready_services,
     timestamped,
 };
 use crate::app::App;
@@ -18,7 +18,7 @@ use crate::failure::Failure;
 use crate::formatting::escape;
 use crate::json::{self, Decision};
 use crate::output::Tone;
-use crate::service_status::is_task;
+use crate::service_status::{is_task, last_copies};
 use crate::signals::until_interrupted;
 use crate::text::recovery as text;
 
@@ -47,7 +47,9 @@ async fn what_if(mut app: App, args: WhatIfArgs) -> Result<(), Failure> {
     let request = v1::ExplainRecoveryRequest { failed_nodes: args.fail, drained_nodes: args.drain.clone() };
     let response = app.client.explain_recovery(request).await?;
     if !args.drain.is_empty() {
-        let mut instances = app.recovery().await?.instances;
+        let recovery = app.recovery().await?;
+        warn_about_last_copies(&mut app, &recovery, &args.drain);
+        let mut instances = recovery.instances;
         instances.retain(|instance| instance.unattended && args.drain.contains(&instance.node_name));
         if !instances.is_empty() {
             let services = app.client.services().await?.services;
@@ -155,10 +157,22 @@ fn add_age(recovery: &v1::Recovery, elapsed: Duration) -> v1::Recovery {
     v1::Recovery { since: since.or(recovery.since), ..recovery.clone() }
 }
 
+fn warn_about_last_copies(app: &mut App, recovery: &v1::Recovery, drained: &[String]) {
+    for text in last_copies(recovery, drained) {
+        app.out.warn("no_standby", &escape(&text));
+    }
+}
+
 /// Drains a node, so that no service runs on it.
 pub async fn drain(mut app: App, args: DrainArgs) -> Result<(), Failure> {
-    let ready_before = ready_before_change(&app, args.follow).await?;
+    // A drain without a wait needs neither a leader of recovery nor the right to see it.
+    let before = match app.client.recovery().await {
+        Err(_) if args.follow.wait.is_none() => v1::Recovery::default(),
+        response => response?.recovery.unwrap_or_default(),
+    };
+    let ready_before = ready_services(&before);
     let response = app.client.drain_node(&args.node, &args.reason).await?;
+    warn_about_last_copies(&mut app, &before, std::slice::from_ref(&args.node));
     let goal = RecoveryGoal::after(response.revision, ServiceSet::Empty).drained(&args.node).restarted(&ready_before);
     let recovery = await_recovery(&app, args.follow, goal).await?;
     let name = escape(&args.node);

@@ -32,11 +32,17 @@ pub fn down_services(endpoint: &str, defined: &[v1::DefinedService], recovery: &
         let text = format!("{} fail or have no suitable node", plural(more, "other service"));
         problems.push(problem(ProblemKind::Service, text, [], "service list", endpoint));
     }
-    let without_successor = statuses.iter().filter(|entry| entry.is_running()).filter_map(|entry| {
-        let (role, command) = (entry.role.as_ref()?, format!("service logs {}", entry.name()));
-        let text = role.missing_successor("").or_else(|| role.failed_role_check())?;
-        Some(problem(ProblemKind::Service, escape(&text), entry.nodes(), &command, endpoint))
-    });
+    let without_successor = statuses
+        .iter()
+        .filter(|entry| entry.is_running() || entry.rollout.is_some() || entry.state() == "degraded")
+        .filter_map(|entry| {
+            let (role, command) = (entry.role.as_ref()?, format!("service logs {}", entry.name()));
+            let text = role
+                .missing_successor("")
+                .or_else(|| role.failed_role_check())
+                .or_else(|| role.stalled_replication())?;
+            Some(problem(ProblemKind::Service, escape(&text), entry.nodes(), &command, endpoint))
+        });
     problems.extend(without_successor.take(MAX_LISTED));
     problems
 }

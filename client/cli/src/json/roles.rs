@@ -15,6 +15,7 @@ objects! {
         node_name: String,
         promoted: bool,
         score: Option<i64>,
+        stalled: bool,
         /// The token of the role, while the instance is promoted.
         token: Option<Token> = role_token.map(Token::from),
     }

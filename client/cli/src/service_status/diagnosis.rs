@@ -48,6 +48,12 @@ pub fn diagnose(name: &str, services: &[v1::DefinedService], recovery: &v1::Reco
     let is_queued =
         |entry: &&&v1::ServiceInstance| halt.is_some_and(|halt| halt.queued_nodes.contains(&entry.node_name));
     diagnosis.causes.extend(status.instances.iter().filter(is_queued).map(|entry| instance_cause(entry, &status)));
+    let score_failures =
+        status.role.iter().filter(|_| !is_running && status.rollout.is_some()).flat_map(|role| &role.score_failures);
+    diagnosis.causes.extend(score_failures.map(|entry| Cause {
+        text: format!("{name}/{} on {} has no score: {}", entry.instance, entry.node_name, entry.reason),
+        ..instance_cause(entry, &status)
+    }));
     Some(diagnosis)
 }
 

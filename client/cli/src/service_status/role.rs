@@ -32,6 +32,20 @@ pub fn role_token<'a>(replica: &v1::Replica, recovery: &'a v1::Recovery) -> Opti
     recovery.instances.iter().find(is_held)?.token.as_ref()
 }
 
+/// Describes each replicated service that has only one instance outside of these nodes.
+pub fn last_copies(recovery: &v1::Recovery, drained: &[String]) -> Vec<String> {
+    let services = recovery.replicas.chunk_by(|a, b| a.service == b.service);
+    let last =
+        services.filter(|all| all.len() > 1 && all.iter().filter(|of| !drained.contains(&of.node_name)).count() == 1);
+    let describe = |all: &[v1::Replica]| {
+        format!(
+            "the primary of {} loses its last replica: it cannot fail over, and synchronous replication confirms no writes",
+            all[0].service
+        )
+    };
+    last.map(describe).collect()
+}
+
 /// The status of the promoted role of one service.
 #[derive(Debug)]
 pub struct RoleStatus<'a> {
@@ -42,7 +56,7 @@ pub struct RoleStatus<'a> {
     /// The running instances of the service, each with the token of its role.
     pub replicas: Vec<(&'a v1::Replica, Option<&'a v1::Token>)>,
     /// The ready instances without a score that have a reason.
-    score_failures: Vec<&'a v1::ServiceInstance>,
+    pub(super) score_failures: Vec<&'a v1::ServiceInstance>,
     /// A ready instance whose `is_promoted` fails.
     unknown_role: Option<&'a v1::ServiceInstance>,
     unplaced: Vec<&'a v1::UnplacedInstance>,
@@ -141,6 +155,15 @@ impl<'a> RoleStatus<'a> {
     pub fn is_in_maintenance(&self) -> bool {
         !self.replicas.is_empty()
             && self.replicas.iter().all(|(replica, _)| self.maintained_nodes.contains(&replica.node_name.as_str()))
+    }
+
+    /// Describes the replicas that get no writes of the primary.
+    pub fn stalled_replication(&self) -> Option<String> {
+        let stalled = self.replicas.iter().filter(|(replica, _)| replica.stalled);
+        let nodes = Vec::from_iter(stalled.map(|(replica, _)| replica.node_name.as_str())).join(", ");
+        (!nodes.is_empty()).then(|| {
+            format!("{} does not replicate to {nodes}: the score there stands still below the primary's", self.service)
+        })
     }
 
     /// Describes a replica whose role cannot be checked.

@@ -14,7 +14,13 @@ fn recovery(role: Option<(&str, InstanceState)>) -> v1::Recovery {
     for (index, node, score) in [(0, "n1", 70), (1, "n2", 60)] {
         recovery.instances.push(data::instance("db", index, node, InstanceState::Ready));
         let (service, node_name, score) = ("db".to_owned(), node.to_owned(), role.map(|_| score));
-        recovery.replicas.push(v1::Replica { service, node_name, promoted: promoted == Some(node), score });
+        recovery.replicas.push(v1::Replica {
+            service,
+            node_name,
+            promoted: promoted == Some(node),
+            score,
+            stalled: false,
+        });
     }
     let service = "db:promoted".to_owned();
     if let Some((node, state)) = role {

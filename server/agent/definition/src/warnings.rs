@@ -55,6 +55,12 @@ fn data_loss(from: &v1::Service) -> Option<String> {
         let advice = "use the commands for MariaDB in the guide to promoted roles";
         return Some(format!("{} makes a replica skip the writes that it lacks at a promotion: {advice}", agent.agent));
     }
+    if matches!(ocf::name(&agent.agent), Ok((_, "pgsql" | "mariadb" | "galera" | "drbd"))) {
+        return Some(format!(
+            "{} is not tested with promoted roles: try a failover before you trust it with data",
+            agent.agent
+        ));
+    }
     if promoted.score.is_empty() && ocf::has_unreliable_score(agent) {
         return Some(format!("{} can promote a replica that lacks writes: set promoted.score", agent.agent));
     }

@@ -375,7 +375,7 @@ impl NodeMetrics {
     fn sample_replicas(&self, replicas: &[ReplicaStatus]) {
         self.service_promoted.clear();
         self.service_score.clear();
-        for ReplicaStatus { service, node, is_promoted, score } in replicas {
+        for ReplicaStatus { service, node, is_promoted, score, .. } in replicas {
             // The label `node` is taken: queries use it for the node that reports.
             let labels = [("service", service.to_string()), ("replica", node.to_string())];
             self.service_promoted.get_or_create(&labels).set(i64::from(*is_promoted));
@@ -450,7 +450,7 @@ mod tests {
         let metrics = Metrics::new("1.0", "c", "a");
         let replica = |node, is_promoted, score| {
             let (service, node) = (ServiceName::new("db").expect("a name"), NodeName::new(node).expect("a name"));
-            ReplicaStatus { service, node, is_promoted, score }
+            ReplicaStatus { service, node, is_promoted, score, is_stalled: false }
         };
         metrics.0.node.sample_replicas(&[replica("a", true, Some(9)), replica("b", false, Some(8))]);
         metrics.0.node.sample_replicas(&[replica("b", true, None), replica("c", false, Some(-1))]);

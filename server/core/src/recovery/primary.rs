@@ -41,6 +41,7 @@ mod resync;
 mod role_changes;
 mod roles;
 mod rolling;
+mod stalls;
 mod starts;
 mod survey;
 mod switchover;

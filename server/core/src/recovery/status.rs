@@ -76,6 +76,8 @@ pub struct ReplicaStatus {
     pub is_promoted: bool,
     /// Its score.
     pub score: Option<i64>,
+    /// Whether its score stands still, although that of the primary has risen.
+    pub is_stalled: bool,
 }
 
 /// Status of a member.
@@ -219,7 +221,11 @@ impl Primary {
             _ if report.state == UnitState::Ready
                 && let Some(reason) = self.handover_wait(slot, node).or_else(|| self.catch_up_wait(slot, node)) =>
             {
-                reason
+                if report.reason.is_empty() {
+                    reason
+                } else {
+                    alloc::format!("{reason}; {}", report.reason)
+                }
             }
             _ if self.rollouts.queued.contains(&(slot.clone(), node.clone())) => {
                 match self.rollouts.halted.get(&slot.service) {

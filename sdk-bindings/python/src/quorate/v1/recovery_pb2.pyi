@@ -2063,6 +2063,7 @@ class Replica(_message.Message):
     NODE_NAME_FIELD_NUMBER: _builtins.int
     PROMOTED_FIELD_NUMBER: _builtins.int
     SCORE_FIELD_NUMBER: _builtins.int
+    STALLED_FIELD_NUMBER: _builtins.int
     service: _builtins.str
     """Name of the service."""
     node_name: _builtins.str
@@ -2071,6 +2072,8 @@ class Replica(_message.Message):
     """True if the instance is promoted."""
     score: _builtins.int
     """Score of the instance; unset if it has none."""
+    stalled: _builtins.bool
+    """True if the score command has printed the same number for 20 s after the score of the promoted instance has risen above it."""
     def __init__(
         self,
         *,
@@ -2078,10 +2081,11 @@ class Replica(_message.Message):
         node_name: _builtins.str = ...,
         promoted: _builtins.bool = ...,
         score: _builtins.int | None = ...,
+        stalled: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["_score", b"_score", "score", b"score"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["_score", b"_score", "node_name", b"node_name", "promoted", b"promoted", "score", b"score", "service", b"service"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_score", b"_score", "node_name", b"node_name", "promoted", b"promoted", "score", b"score", "service", b"service", "stalled", b"stalled"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType__score: _TypeAlias = _typing.Literal["score"]  # noqa: Y015
     _WhichOneofArgType__score: _TypeAlias = _typing.Literal["_score", b"_score"]  # noqa: Y015

@@ -25,7 +25,7 @@ fn cluster(second: InstanceState) -> Fake {
             instance("db", "n2", second),
             instance("db:promoted", "n1", ready),
         ],
-        replicas: vec![Replica { service: "db".into(), node_name: "n1".into(), promoted: true, score: None }],
+        replicas: vec![Replica { service: "db".into(), node_name: "n1".into(), promoted: true, ..Replica::default() }],
         ..Recovery::default()
     };
     Fake { services: vec![db, Service { name: "web".into(), ..Service::default() }], recovery, ..Fake::default() }

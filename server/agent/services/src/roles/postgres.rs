@@ -6,11 +6,15 @@ use std::{env, ffi::OsString, fs, io, os::unix::fs::MetadataExt as _, path::Path
 /// The default of the resource agent's parameter `pgdata`.
 const DEFAULT_FOLDER: &str = "/var/lib/pgsql/data";
 
+pub(super) fn is_pgsqlms(agent: &str) -> bool {
+    Path::new(agent).ends_with("pgsqlms")
+}
+
 /// Returns whether a resource agent is `pgsqlms`, and its server certainly has no process, whoever has started it.
 pub(super) fn has_ended(agent: &str) -> bool {
     let parameter = |name: &str| env::var(format!("OCF_RESKEY_{name}")).ok().filter(|value| !value.is_empty());
     let folder = parameter("datadir").or_else(|| parameter("pgdata")).unwrap_or_else(|| DEFAULT_FOLDER.to_owned());
-    let found = Path::new(agent).ends_with("pgsqlms").then(|| find_server(Path::new(&folder)));
+    let found = is_pgsqlms(agent).then(|| find_server(Path::new(&folder)));
     if let Some(Ok(Some(pid))) = &found {
         eprintln!("PostgreSQL's process {} uses {folder}", pid.display());
     }

@@ -206,6 +206,10 @@ impl Resource {
         let mut command = Command::new(&self.plan.agent);
         command.arg(action).env("OCF_RESKEY_CRM_meta_name", action).env("OCF_RESKEY_CRM_meta_interval", "0");
         command.env("OCF_RESKEY_CRM_meta_timeout", self.timeout(action).as_millis().to_string());
+        // `pgsqlms` changes the user and keeps the environment. Without `HOME`, the server finds that user's `.pgpass`.
+        if postgres::is_pgsqlms(&self.plan.agent) {
+            command.env_remove("HOME");
+        }
         command
     }
 

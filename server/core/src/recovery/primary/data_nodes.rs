@@ -8,7 +8,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::Primary;
+use super::{Primary, resync::SyncState};
 use crate::{
     database::{
         ChangeKind,
@@ -85,7 +85,7 @@ impl Primary {
     pub(in crate::recovery) fn catch_up_wait(&self, slot: &Slot, node: &NodeName) -> Option<String> {
         self.replica(&slot.service, node)?;
         let (service, count) = self.services_with_data().find(|(service, _)| service.name == slot.service)?;
-        if self.is_ready(slot, node) && self.awaits_resync(service, node) {
+        if self.is_ready(slot, node) && matches!(self.pending_sync(service, node), Some(SyncState::Resync(_))) {
             return Some("catches up after its restart, for at most its start_timeout".into());
         }
         let is_behind = self.replacements(&service.name, count).contains(node);

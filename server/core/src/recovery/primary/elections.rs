@@ -114,6 +114,7 @@ impl Primary {
             self.all_roles().map(|(role, replicas, rules)| (role.name.clone(), replicas.clone(), rules)).collect();
         self.update_catch_up_targets();
         self.update_sync_states(now);
+        self.update_progress(now);
         let mut promotions = core::mem::take(&mut self.roles.promotions);
         self.roles.unannounced.clear();
         self.roles.last_holders.retain(|role, _| self.catalog.services.contains_key(role));

@@ -17,7 +17,7 @@ use alloc::{
 
 use super::{
     Primary, elections::RunningElection, handover::FailedHandover, handover_records::HandoverRecord,
-    resync::SyncStates, switchover::RunningSwitchover,
+    resync::SyncStates, stalls::ProgressMap, switchover::RunningSwitchover,
 };
 use crate::{
     database::attributes::{Attribute, AttributeKey},
@@ -45,6 +45,7 @@ pub(super) struct Roles {
     /// For each service of replicas: its active nodes, and the score with which one of them has caught up.
     pub(super) catch_up_targets: BTreeMap<ServiceName, (BTreeSet<NodeName>, i64)>,
     pub(super) sync_states: SyncStates,
+    pub(super) progress: ProgressMap,
     /// The failed handover of each role.
     pub(super) failed_handovers: BTreeMap<ServiceName, FailedHandover>,
     /// The record of each role. Its attribute may be on its way.
@@ -258,6 +259,7 @@ impl Primary {
                 node: node.clone(),
                 is_promoted: promoted.contains(node),
                 score: self.score(replicas, rules, node),
+                is_stalled: self.roles.progress.get(&(replicas.clone(), node.clone())).is_some_and(|of| of.is_stalled),
             }));
         }
         all.sort_by(|a, b| a.service.cmp(&b.service));

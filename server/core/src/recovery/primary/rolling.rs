@@ -6,7 +6,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::Primary;
+use super::{Primary, resync::SyncState};
 use crate::{
     recovery::placement::{Obstacle, of_service},
     types::{
@@ -233,12 +233,13 @@ impl Primary {
             if self.catalog.is_maintained(&service.name, node)
                 || self.is_ready(slot, node)
                     && unit.is_some_and(|unit| !unit.safety.is_recent)
-                    && !self.awaits_resync(service, node)
+                    && self.pending_sync(service, node).is_none()
             {
                 continue;
             }
             must_wait = true;
             if unit.is_some_and(|unit| self.has_failed(unit))
+                || self.pending_sync(service, node) == Some(SyncState::NoScore)
                 || service.requires.iter().any(|dependency| !self.is_available(dependency, node, &Units::new()))
             {
                 failure = Some(slot.clone());

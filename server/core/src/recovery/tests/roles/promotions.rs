@@ -270,3 +270,15 @@ fn switchover_outlasts_the_kill_after_a_late_demotion() {
         assert_eq!(cluster.take_promotions(), ["n2"], "{last_score} {is_unhealthy}");
     }
 }
+
+#[test]
+fn replica_is_stalled_while_only_the_score_of_its_primary_rises() {
+    let mut cluster = Cluster::with_role();
+    for (scores, seconds, stalled) in
+        [([9, 5, 5], 30, ""), ([10, 10, 5], 15, ""), ([10, 10, 5], 10, "n3"), ([10, 10, 6], 1, "")]
+    {
+        cluster.run_with_scores(scores, seconds);
+        let all = cluster.nodes[&cluster.primary()].primary.as_ref().unwrap().replica_statuses();
+        assert_eq!(String::from_iter(all.iter().filter(|of| of.is_stalled).map(|of| of.node.as_str())), stalled);
+    }
+}
