@@ -6,6 +6,7 @@ use alloc::{sync::Arc, vec::Vec};
 use super::{Effect, LayerEffect, Node, Publication, Timer, recover::RECOVERY_REQUEST_BIT};
 use crate::{
     coordination::{self, Coordination, State},
+    recovery::PrimaryConfig,
     settings::Limits,
     status::ViewState,
     types::{Duration, Epoch, Identity, Now, Path, Revision, SessionId, Token},
@@ -58,13 +59,16 @@ impl Node {
                 members: self.participants(),
                 exclusive_since,
             });
-            let hosts_and_grants =
-                self.quorum.is_primary().then(|| (self.placement_hosts(), self.quorum.recorded_grants().clone()));
+            let primary_config = exclusive_since.map(|exclusive_since| PrimaryConfig {
+                hosts: self.placement_hosts(),
+                recorded: self.quorum.recorded_grants().clone(),
+                exclusive_since,
+            });
             self.coordination(|coordination, out| coordination.on_grant(now.at, grant.as_ref(), leader_config, out));
             // Services that may not continue stop first: the new grant must not rely on them.
             self.sync_lease(now);
             self.recovery(now, out, |recovery, out| recovery.on_timer(now.at, out));
-            self.recovery(now, out, |recovery, out| recovery.on_grant(now.at, grant.as_ref(), hosts_and_grants, out));
+            self.recovery(now, out, |recovery, out| recovery.on_grant(now.at, grant.as_ref(), primary_config, out));
             self.drain_effects(now, out);
         }
     }

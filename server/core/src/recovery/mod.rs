@@ -79,6 +79,17 @@ use primary::{Outbox, Primary};
 /// Maximum number of messages of a node to itself that are handled in one event.
 const MAX_SELF_MESSAGES: usize = 64;
 
+/// The facts with which the primary of a grant starts.
+#[derive(Clone, Debug)]
+pub struct PrimaryConfig {
+    /// The members of the grant's view.
+    pub hosts: Vec<PlacementHost>,
+    /// The earlier grants.
+    pub recorded: RecordedGrants,
+    /// The time since which no node outside that view has had the right to act.
+    pub exclusive_since: Instant,
+}
+
 /// The recovery layer of a node.
 #[derive(Clone, Hash, Debug)]
 pub struct Recovery {
@@ -131,25 +142,19 @@ impl Recovery {
         self.member.on_view(view);
     }
 
-    /// Handles a change of the current grant; none means that no grant is in force. If this node is the primary,
-    /// `hosts` has the members of the grant's view, and the earlier grants.
-    pub fn on_grant(
-        &mut self,
-        now: Instant,
-        grant: Option<&Grant>,
-        hosts: Option<(Vec<PlacementHost>, RecordedGrants)>,
-        out: Out<'_>,
-    ) {
-        let is_unchanged = self.grant.as_ref() == grant && self.primary.is_some() == hosts.is_some();
+    /// Handles a change of the current grant; none means that no grant is in force. Only the primary gets a `config`.
+    pub fn on_grant(&mut self, now: Instant, grant: Option<&Grant>, config: Option<PrimaryConfig>, out: Out<'_>) {
+        let is_unchanged = self.grant.as_ref() == grant && self.primary.is_some() == config.is_some();
         self.grant = grant.cloned();
         if is_unchanged {
             return;
         }
         self.set_primary_epoch(None);
-        if let (Some(grant), Some((hosts, recorded))) = (grant, hosts) {
+        if let (Some(grant), Some(PrimaryConfig { hosts, recorded, exclusive_since })) = (grant, config) {
             let mut primary = Primary::new(now, grant, self.catalog.clone(), hosts, self.is_seat);
             primary.conditions.duties = self.duty_support;
             primary.least_epoch = self.least_epoch;
+            primary.exclusive_since = exclusive_since;
             if let Some(former) = self.former_primary.take() {
                 primary.inherit_from(&former, &recorded);
             }

@@ -90,6 +90,8 @@ pub struct Primary {
     pub(super) epoch: Epoch,
     view: ViewId,
     pub(super) started_at: Instant,
+    /// The time since which no node outside the view has had the right to act.
+    pub(super) exclusive_since: Instant,
     pub(super) catalog: Arc<Catalog>,
     pub(super) levels: BTreeMap<ServiceName, u32>,
     /// All services, each after its dependencies.
@@ -211,6 +213,7 @@ impl Primary {
             epoch: grant.epoch,
             view: grant.view.clone(),
             started_at: now,
+            exclusive_since: now,
             order: dependency_order(&catalog, &levels),
             levels,
             usage_index: UsageIndex::new(&catalog),

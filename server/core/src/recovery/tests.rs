@@ -10,8 +10,8 @@ use alloc::{
 };
 
 use super::{
-    Directive, DirectiveError, Effect, ForecastScenario, ParticipantCall, ParticipantSpec, PlacementHost, ProbeResult,
-    ProcessEvent, ProcessEventKind, ProcessOrder, Recovery,
+    Directive, DirectiveError, Effect, ForecastScenario, ParticipantCall, ParticipantSpec, PlacementHost,
+    PrimaryConfig, ProbeResult, ProcessEvent, ProcessEventKind, ProcessOrder, Recovery,
 };
 use crate::{
     coordination::{EndCause, Reply},
@@ -146,10 +146,11 @@ impl Cluster {
         }
         for name in self.up.clone() {
             let (grant, catalog) = (grant.clone(), self.catalog.clone());
-            let sites = (name == primary).then(|| (sites.clone(), <_>::default()));
+            let config = PrimaryConfig { hosts: sites.clone(), recorded: <_>::default(), exclusive_since: self.now };
+            let config = (name == primary).then_some(config);
             self.with_node(&name, |recovery, now, out| {
                 recovery.on_catalog(now, catalog, out);
-                recovery.on_grant(now, Some(&grant), sites, out);
+                recovery.on_grant(now, Some(&grant), config, out);
             });
         }
     }

@@ -168,9 +168,11 @@ impl Primary {
         members.into_iter().map(|member| &member.host.name).collect()
     }
 
-    /// Returns the time for which the holder of a duty has certainly had no right to act.
+    /// Returns the time for which the holder of a duty has certainly had no right to act. A timed duty extends the
+    /// reservation of a name, so it also counts from the end of the holder's lease.
     fn absence_time(&self, now: Instant, duty: &Duty) -> Duration {
-        self.lost_since.get(&duty.holder).map_or(Duration::ZERO, |since| now.since(*since))
+        let Some(since) = self.lost_since.get(&duty.holder).copied() else { return Duration::ZERO };
+        now.since(if duty.kind == DutyKind::Timed { since.min(self.exclusive_since) } else { since })
     }
 
     /// Returns the time that a lost node has to stop its instances, or to return, before a device fences it.
@@ -401,18 +403,42 @@ mod tests {
     use super::*;
     use crate::types::{Epoch, Grant, Incarnation, ViewId};
 
+    fn identity(name: &str) -> Identity {
+        Identity { name: NodeName::new(name).unwrap(), id: <_>::default(), boot: <_>::default() }
+    }
+
+    fn new_primary(epoch: u64) -> Primary {
+        let primary = identity("n1");
+        let view = ViewId { incarnation: Incarnation(epoch), controller: primary.name.clone() };
+        Primary::new(Instant::ZERO, &Grant { epoch: Epoch(epoch), view, primary }, <_>::default(), Vec::new(), false)
+    }
+
+    #[test]
+    fn s1_timed_duty_counts_from_end_of_lease() {
+        let at = |millis| Instant::ZERO + Duration::from_millis(millis);
+        let slot = Slot { service: ServiceName::new("db").unwrap(), index: 0 };
+        let duty = Duty {
+            holder: identity("n2"),
+            serial: 1,
+            token: None,
+            kind: DutyKind::Timed,
+            loss_time: Duration::from_millis(1600),
+            watchdog: None,
+            usage: <_>::default(),
+            removal: None,
+        };
+        let mut primary = Primary { exclusive_since: at(700), ..new_primary(2) };
+        alloc::sync::Arc::make_mut(&mut primary.catalog).fencing.duties.insert(slot, duty.clone());
+        primary.on_timer(at(1200), Conditions { has_quorum: true, ..Conditions::default() }, true);
+        // The margin is 300 ms.
+        assert_eq!([2599, 2600].map(|millis| primary.take_fence_record(at(millis)).is_some()), [false, true]);
+        let fenced = Duty { kind: DutyKind::Fencing, ..duty };
+        assert_eq!(primary.absence_time(at(2600), &fenced), Duration::from_millis(1400));
+    }
+
     #[test]
     fn f7_absence_carries_over_only_known_grants_without_node() {
-        let [primary, lost] = ["n1", "n2"].map(|name| Identity {
-            name: NodeName::new(name).unwrap(),
-            id: <_>::default(),
-            boot: <_>::default(),
-        });
-        let new_primary = |epoch| {
-            let view = ViewId { incarnation: Incarnation(epoch), controller: primary.name.clone() };
-            let grant = Grant { epoch: Epoch(epoch), view, primary: primary.clone() };
-            Primary::new(Instant::ZERO, &grant, <_>::default(), Vec::new(), false)
-        };
+        let [primary, lost] = ["n1", "n2"].map(identity);
         let carries_over = |epoch, between: &[(u64, &[&Identity])]| {
             let (mut previous, mut next) = (new_primary(3), new_primary(epoch));
             previous.lost_since.insert(lost.clone(), Instant::ZERO);
