@@ -94,9 +94,7 @@ impl RecoveryRpc {
             Some(definition) if definition.task => {
                 return Err(ApiError::bad_request(field, "a task restarts as a whole"));
             }
-            Some(_) if !node_name.is_empty() => {
-                self.check_quorate_members(field, std::slice::from_ref(&node_name)).await?
-            }
+            Some(_) if !node_name.is_empty() => self.0.check_quorate_member(&node_name).await?,
             Some(definition) if !definition.is_exclusive() => {
                 return Err(ApiError::bad_request(field, "the service runs on every member: name the node"));
             }
@@ -162,7 +160,7 @@ impl RecoveryRpc {
 
     /// Fails unless a node is a member, or an absent one that the cluster knows.
     async fn check_known(&self, node: &NodeName) -> Result<(), ApiError> {
-        if self.check_members("action", &[node.to_string()]).is_ok() {
+        if self.0.check_member(node.as_str()).is_ok() {
             return Ok(());
         }
         let unknown = ApiError::NodeNotFound { name: node.to_string() };

@@ -11,7 +11,7 @@ mod safeguards;
 mod storage;
 mod watch;
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use prost::Message as _;
 use quorate_agent_services::metadata;
@@ -130,31 +130,15 @@ impl RecoveryRpc {
 
     async fn explain(&self, request: ExplainRecoveryRequest) -> Result<ExplainRecoveryResponse, ApiError> {
         for (field, names) in [("failed_nodes", &request.failed_nodes), ("drained_nodes", &request.drained_nodes)] {
-            self.check_quorate_members(field, names).await?;
+            if names.len() > MAX_NAMES {
+                return Err(ApiError::bad_request(field, format!("at most {MAX_NAMES} names are allowed")));
+            }
+            for name in names {
+                self.0.check_quorate_member(name).await?;
+            }
         }
         let forecast = self.forecast(RecoveryRequest::Explain(request.encode_to_vec())).await?;
         Ok(ExplainRecoveryResponse { header: self.0.header(), ..forecast })
-    }
-
-    /// Checks names for a call that needs quorum. Without it, this node's view says nothing about the members.
-    async fn check_quorate_members(&self, field: &'static str, names: &[String]) -> Result<(), ApiError> {
-        match self.check_members(field, names) {
-            Err(error @ ApiError::NotMember { .. }) => self.0.recovery_status().await.and(Err(error)),
-            result => result,
-        }
-    }
-
-    fn check_members(&self, field: &'static str, names: &[String]) -> Result<(), ApiError> {
-        if names.len() > MAX_NAMES {
-            return Err(ApiError::bad_request(field, format!("at most {MAX_NAMES} names are allowed")));
-        }
-        let view = self.0.handle.view().view;
-        let known: BTreeSet<&str> =
-            view.iter().flat_map(|view| &view.members).map(|member| member.identity.name.as_str()).collect();
-        match names.iter().find(|name| !known.contains(name.as_str())) {
-            Some(name) => Err(ApiError::NotMember { name: name.clone() }),
-            None => Ok(()),
-        }
     }
 
     /// Lists the resource agents of this node, or returns the metadata of one of them.

@@ -58,7 +58,7 @@ impl RecoveryRpc {
             return Err(ApiError::bad_request("after", "must be the `next` of an earlier response".to_owned()));
         }
         if !request.node_name.is_empty() {
-            self.check_members("node_name", std::slice::from_ref(&request.node_name))?;
+            self.0.check_member(&request.node_name)?;
         }
         let wait = request.wait.map(Duration::try_from).transpose();
         let wait = wait.ok().map(Option::unwrap_or_default).filter(|wait| *wait <= MAX_WAIT);

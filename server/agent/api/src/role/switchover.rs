@@ -19,13 +19,9 @@ pub(super) async fn switch_over(caller: &Caller, request: SwitchOverRequest) -> 
     let service = ServiceName::or_role(&request.service);
     let service = service.map_err(|error| ApiError::bad_request("service", error.to_string()))?;
     caller.require(Need::Right(Right::OperateService(service.without_role().into())))?;
-    let view = caller.handle.view().view;
     for (field, text) in [("from_node", &request.from_node), ("to_node", &request.to_node)] {
-        let node = Some(text).filter(|text| !text.is_empty()).map(|text| node_name(field, text)).transpose()?;
-        if node.zip(view.as_ref()).is_some_and(|(node, view)| view.member(&node).is_none()) {
-            // Without quorum, this node's view says nothing about the members.
-            caller.recovery_status().await?;
-            return Err(ApiError::NotMember { name: text.clone() });
+        if !text.is_empty() {
+            caller.check_quorate_member(node_name(field, text)?.as_str()).await?;
         }
     }
     // A primary of an earlier release does not know the request, and has no role.

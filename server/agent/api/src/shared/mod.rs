@@ -16,6 +16,7 @@ mod features;
 pub mod implicit;
 pub mod leader;
 pub mod map;
+mod members;
 pub mod memory;
 pub mod object_watch;
 pub mod page;
