@@ -83,6 +83,8 @@ async fn await_goal(
         let chain = group_chain(services.clone());
         let members = services.filter(|service| chain(&service.name).contains(&moved));
         goal.group = members.map(|service| service.name.clone()).collect();
+    } else if goal.target.is_some() {
+        goal.find_dependents(&app.client.services().await?.services);
     }
     if goal.decided.is_some()
         && let Some(blocker) = blocking_maintenance(app, &goal).await?

@@ -352,7 +352,8 @@ async fn roll_back(app: &App, names: &[String]) -> Result<v1::ControlServiceResp
 }
 
 pub(super) fn recovery_hint(recovery: Option<&v1::Recovery>) -> &'static str {
-    if recovery.is_some_and(|recovery| recovery.unplaced.is_empty()) {
+    if recovery.is_some_and(|recovery| recovery.unplaced.is_empty() && recovery.stage() == v1::RecoveryStage::Recovered)
+    {
         "; recovery is complete"
     } else {
         "; see `quorate recovery`"

@@ -1,12 +1,14 @@
 //! The condition that ends a wait for recovery, and the reasons why it does not hold.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate::v1::{self, InstanceState, RecoveryStage};
 
 use crate::args::ScopeArgs;
 use crate::formatting::{escape, plural};
-use crate::service_status::{describe_failed_stop, describe_obstacles, has_unrecorded_end, is_role, without_role};
+use crate::service_status::{
+    describe_failed_stop, describe_obstacles, has_unrecorded_end, is_role, role_name, without_role,
+};
 use crate::text::recovery as text;
 
 /// The conditions that end a wait, besides a complete recovery.
@@ -22,6 +24,8 @@ pub struct RecoveryGoal<'a> {
     pub(super) target: Option<(&'a str, Option<u32>, &'a str)>,
     /// The tokens of the target's role before a switchover. Any other token belongs to a later promotion.
     former_tokens: Vec<v1::Token>,
+    /// The role of a switchover, and the services that depend on it.
+    dependents: BTreeSet<String>,
     /// The scope of a maintenance. Each ready instance in it must run on without its agent.
     pub(super) unattended: Option<&'a ScopeArgs>,
     /// The services with a ticket, which maintenance does not cover.
@@ -79,6 +83,23 @@ impl<'a> RecoveryGoal<'a> {
     pub fn promoted(self, role: &'a str, node: &'a str, before: &v1::Recovery) -> Self {
         let former_tokens = promotions(before, role).filter_map(|instance| instance.token).collect();
         Self { target: Some((role, None, node)), former_tokens, ..self }
+    }
+
+    /// Notes the dependents of a switchover's role. The wait then ends with them, even if other services still start.
+    pub(super) fn find_dependents(&mut self, services: &[v1::DefinedService]) {
+        let Some((role, None, _)) = self.target else { return };
+        let mut dependents = BTreeMap::<&str, Vec<&str>>::new();
+        for service in services.iter().filter_map(|defined| defined.service.as_ref()) {
+            for name in service.requires.iter().chain(service.placement.iter().map(|placement| &placement.with)) {
+                dependents.entry(name).or_default().push(&service.name);
+            }
+        }
+        let mut pending = vec![role.to_owned()];
+        while let Some(name) = pending.pop() {
+            let next = dependents.remove(name.as_str()).unwrap_or_default();
+            pending.extend(next.into_iter().flat_map(|service| [service.to_owned(), role_name(service)]));
+            self.dependents.insert(name);
+        }
     }
 
     /// Adds the condition that none of these services is about to start.
@@ -147,6 +168,15 @@ impl<'a> RecoveryGoal<'a> {
     /// Whether recovery is complete, and has taken the decision into account.
     fn is_recovered(&self, recovery: &v1::Recovery) -> bool {
         recovery.stage() == RecoveryStage::Recovered && recovery.revision >= self.revision
+    }
+
+    /// Whether the role of a switchover and all its dependents are ready, while recovery waits for other services.
+    fn are_dependents_ready(&self, recovery: &v1::Recovery) -> bool {
+        let mut instances = recovery.instances.iter().filter(|entry| self.dependents.contains(&entry.service));
+        !self.dependents.is_empty()
+            && recovery.stage() == RecoveryStage::Level
+            && !self.has_missing_service(recovery)
+            && instances.all(|entry| entry.wanted && entry.state() == InstanceState::Ready)
     }
 
     /// Whether an instance must end on its current node.
@@ -373,14 +403,14 @@ impl<'a> RecoveryGoal<'a> {
             };
             recovery.instances.iter().any(|entry| is_target(entry) && entry.state() == InstanceState::Ready)
         };
-        self.is_recovered(recovery)
+        let is_complete = self.is_recovered(recovery)
             && !awaits_fencing(recovery, |name| self.up.contains(name))
             && self.unfenced_instance(recovery).is_none()
             && !has_unrecorded_end(recovery)
             && !self.awaits_dependents(recovery)
             && !recovery.rollouts.iter().any(|entry| self.up.contains(&entry.service))
-            && !recovery.instances.iter().any(|entry| self.is_pending(entry))
-            && self.target.as_ref().is_none_or(is_on_target)
+            && !recovery.instances.iter().any(|entry| self.is_pending(entry));
+        (is_complete || self.are_dependents_ready(recovery)) && self.target.as_ref().is_none_or(is_on_target)
     }
 }
 
@@ -455,6 +485,28 @@ pub(super) mod tests {
         assert!(RecoveryGoal::after(7, ServiceSet::Named(vec!["db"])).is_reached(&ending), "that is about another one");
         ending.instances[0].state = InstanceState::Failed.into();
         assert!(RecoveryGoal::after(7, ServiceSet::All).is_reached(&ending));
+    }
+
+    #[test]
+    fn switchover_waits_only_for_the_dependents_of_its_role() {
+        let service = |name: &str, requires: &str| v1::DefinedService {
+            service: Some(v1::Service { name: name.into(), requires: vec![requires.into()], ..<_>::default() }),
+            ..<_>::default()
+        };
+        let mut goal = RecoveryGoal::default().promoted("db:promoted", "n2", &<_>::default());
+        goal.find_dependents(&[service("vip", "db:promoted"), service("web", "vip"), service("reader", "db")]);
+        let is_reached = |starting: &str, node: &str| {
+            let mut recovery = recovery_at(RecoveryStage::Level, node);
+            let instance = |name: &str| {
+                let state = if name == starting { InstanceState::Starting } else { InstanceState::Ready };
+                v1::ServiceInstance { service: name.into(), state: state.into(), ..recovery.instances[0].clone() }
+            };
+            recovery.instances = ["db", "reader", "db:promoted", "vip", "web"].map(instance).into();
+            goal.is_reached(&recovery)
+        };
+        assert!(is_reached("db", "n2") && is_reached("reader", "n2"));
+        assert!(!is_reached("db:promoted", "n2") && !is_reached("vip", "n2") && !is_reached("web", "n2"));
+        assert!(!is_reached("db", "n1"));
     }
 
     #[test]
