@@ -269,7 +269,7 @@ database_test_redis_changes_roles() {
   changes_roles redis "ocf = { agent = 'heartbeat:redis', parameters.config = '$R/redis.conf' }"
 }
 
-install_redis_role() { sed -n '/^#!.bin.sh/,/^esac/p' "$HERE/../../docs/guides/promoted-roles.md" | install /dev/stdin "$R/redis-role"; }
+install_redis_role() { cp "$HERE/../examples/redis/redis-role" "$R"; }
 
 database_test_redis_agent_with_the_script_starts_unpromoted_and_keeps_the_time() {
   local node time definition="[services.db]
@@ -333,7 +333,7 @@ database_test_redis_script_tells_two_databases_apart() {
   on n1 test -e /var/lib/redis/b/quorate-6381.has-role
 }
 
-database_test_redis_script_of_the_guide_stamps_only_its_primary() {
+database_test_redis_script_stamps_only_its_primary() {
   local score
   role() { on n1 sh "$R/redis-role" "$1"; }
   install_redis_role
@@ -369,6 +369,24 @@ database_test_redis_script_of_the_guide_stamps_only_its_primary() {
   on n1 redis-cli eval 'while true do end' 0 &
   await says BUSY on n1 redis-cli ping
   not on n1 timeout 2 sh "$R/redis-role" health
+}
+
+database_test_redis_script_gives_no_score_without_its_time() {
+  role() { on n1 sh "$R/redis-role" "$@"; }
+  install_redis_role
+  own_folder /var/lib/redis redis
+  power n1 on
+  role start --rename-command EVAL '' &
+  await role ready
+  exits 1 'the command EVAL' role score
+  on n1 redis-cli shutdown
+  role start --min-replicas-to-write 1 &
+  await says '^0$' role score
+  export QUORATE_HAS_ROLE=1
+  role promote
+  exits 1 'cannot write the key' role score
+  on n1 redis-cli config set min-replicas-to-write 0
+  (($(role score) > 1 << 31))
 }
 
 test_rollback_of_a_broken_definition_keeps_the_primary() {
