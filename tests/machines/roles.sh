@@ -371,6 +371,34 @@ database_test_redis_script_stamps_only_its_primary() {
   not on n1 timeout 2 sh "$R/redis-role" health
 }
 
+database_test_redis_script_loads_existing_data_or_refuses_to_start() {
+  local folder=$R/n1.disk/var/lib/redis
+  role() { on n1 sh "$R/redis-role" "$@"; }
+  install_redis_role
+  own_folder /var/lib/redis redis
+  power n1 on
+  on n1 redis-server --daemonize yes --dir /var/lib/redis --dbfilename old.rdb
+  await on n1 redis-cli -e set key kept
+  on n1 redis-cli shutdown save
+  cp "$folder/old.rdb" "$R"
+  exits 1 'without the data in /var/lib/redis/old.rdb' role start
+  exits 1 'set REDIS_DIR' role start --dir /srv
+  touch "$folder/appendonly.aof"
+  exits 1 'has old.rdb and an append-only file' role start --dbfilename old.rdb
+  rm "$folder/appendonly.aof"
+  for _ in 1 2; do
+    role start --dbfilename old.rdb &
+    await says '^kept$' on n1 redis-cli get key
+    on n1 redis-cli shutdown save
+  done
+
+  rm -r "${folder:?}"/* && cp "$R/old.rdb" "$folder"
+  printf '%s\n' 'dir /var/lib/redis' "DBFILENAME 'old.rdb'" 'appendonly yes' >"$R/redis.conf"
+  OCF_RESOURCE_INSTANCE=db OCF_RESKEY_config=$R/redis.conf role pre-start
+  on n1 redis-server "$R/redis.conf" --daemonize yes
+  await says '^kept$' on n1 redis-cli get key
+}
+
 database_test_redis_script_gives_no_score_without_its_time() {
   role() { on n1 sh "$R/redis-role" "$@"; }
   install_redis_role
