@@ -181,6 +181,27 @@ slow_test_postgres_with_a_full_disk_gives_up_its_role() {
   says '^1$' sql "$(promoted_node)" 'select min(i) from t'
 }
 
+slow_test_postgres_whose_disk_hangs_is_reported_and_keeps_its_rows() {
+  local disk=$R/n1.disk/var/lib/postgresql
+  export AWAIT_SECONDS=180
+  load_example quorate
+  prepare_machines
+  truncate -s 1G "$R/image" && mkfs.ext4 -q "$R/image" && mount -o loop "$R/image" "$disk" && chown postgres: "$disk"
+  set_up
+  await is_settled
+  await q service switchover pg --to n1 --wait=90s
+  await sql n1 'create table if not exists t as select 1 as i'
+  # No signal ends a process that waits for a frozen file system.
+  trap 'fsfreeze --unfreeze "$R/n1.disk/var/lib/postgresql" || true' EXIT
+  fsfreeze --freeze "$disk"
+  await not q status --check
+  fsfreeze --unfreeze "$disk"
+  await is_settled
+  await promoted_on pg .
+  await sql "$(promoted_node)" 'update t set i = 2'
+  says '^2$' sql "$(promoted_node)" 'table t'
+}
+
 slow_test_postgres_is_rewound_with_a_long_log_and_read_only_files() {
   local node old
   export AWAIT_SECONDS=180
