@@ -4,7 +4,7 @@ use quorate_proto::v1::{self, placement::Count, readiness, service::Kind};
 
 use super::ocf;
 
-/// Returns a warning for each key without effect, and for a missing score command.
+/// Returns a warning for each key without effect, and for a role that can lose data or cannot fail over.
 #[must_use]
 pub fn warnings(from: &v1::Service) -> Vec<String> {
     let placement = from.placement.clone().unwrap_or_default();
@@ -45,7 +45,28 @@ pub fn warnings(from: &v1::Service) -> Vec<String> {
     ];
     let unused = keys.into_iter().filter(|(is_unused, ..)| *is_unused);
     let unused = unused.map(|(_, key, condition)| format!("{key} has no effect {condition}"));
-    unused.chain(data_loss(from)).map(|text| format!("service {}: {text}", from.name)).collect()
+    unused
+        .chain(data_loss(from))
+        .chain(min_ready_warning(from))
+        .map(|text| format!("service {}: {text}", from.name))
+        .collect()
+}
+
+fn min_ready_warning(from: &v1::Service) -> Option<String> {
+    let promoted = from.promoted.as_ref().filter(|promoted| promoted.count <= 1)?;
+    let Count::Instances(count @ 2..) = from.placement.as_ref()?.count? else { return None };
+    let is_postgres = matches!(&from.kind, Some(Kind::Ocf(of)) if matches!(ocf::name(&of.agent), Ok((_, "pgsqlms"))));
+    if promoted.min_ready == count {
+        return Some(format!(
+            "it cannot fail over from a lost node, since promoted.min_ready needs all {count} instances"
+        ));
+    }
+    (is_postgres && count > 2 && promoted.min_ready == 0).then(|| {
+        format!(
+            "a failover can lose writes that only an absent replica has confirmed: set promoted.min_ready = {}",
+            count - 1
+        )
+    })
 }
 
 fn data_loss(from: &v1::Service) -> Option<String> {
@@ -54,6 +75,12 @@ fn data_loss(from: &v1::Service) -> Option<String> {
     if matches!(ocf::name(&agent.agent), Ok((_, "mysql"))) {
         let advice = "use the commands for MariaDB in the guide to promoted roles";
         return Some(format!("{} makes a replica skip the writes that it lacks at a promotion: {advice}", agent.agent));
+    }
+    if matches!(ocf::name(&agent.agent), Ok((_, "pgsql"))) && agent.parameters.contains_key("master_ip") {
+        return Some(format!(
+            "{} replicates through master_ip, which ends before a demotion, so each switchover stalls: use pgsqlms as in the guide to promoted roles",
+            agent.agent
+        ));
     }
     if matches!(ocf::name(&agent.agent), Ok((_, "pgsql" | "mariadb" | "galera" | "drbd"))) {
         return Some(format!(
@@ -70,4 +97,37 @@ fn data_loss(from: &v1::Service) -> Option<String> {
             agent.agent
         )
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn replication_through_the_address_is_reported() {
+        let warning = |parameter: &str| {
+            let parameters = [(parameter.to_owned(), "10.0.0.100".to_owned())].into();
+            let kind = Some(Kind::Ocf(v1::OcfAgent { agent: "heartbeat:pgsql".into(), parameters }));
+            warnings(&v1::Service { kind, promoted: Some(<_>::default()), ..<_>::default() }).concat()
+        };
+        assert!(warning("master_ip").contains("each switchover stalls"));
+        assert!(warning("pghost").contains("is not tested"));
+    }
+
+    #[test]
+    fn min_ready_that_is_too_high_or_missing_is_reported() {
+        let warning = |instances, min_ready| {
+            let agent = v1::OcfAgent { agent: "heartbeat:pgsqlms".into(), ..<_>::default() };
+            let service = v1::Service {
+                kind: Some(Kind::Ocf(agent)),
+                placement: Some(v1::Placement { count: Some(Count::Instances(instances)), ..<_>::default() }),
+                promoted: Some(v1::Promotion { min_ready, score: vec!["score".into()], ..<_>::default() }),
+                ..<_>::default()
+            };
+            warnings(&service).concat()
+        };
+        assert!(warning(2, 2).contains("cannot fail over"));
+        assert!(warning(3, 0).contains("min_ready = 2"));
+        assert_eq!([warning(1, 1), warning(2, 0), warning(3, 1), warning(3, 2)].concat(), "");
+    }
 }
