@@ -3,6 +3,7 @@
 //! each other. In a cluster of clusters, each host is a site, and each service is a *ticket* that one site holds.
 
 mod cost;
+mod displacement;
 mod obstacle;
 #[cfg(test)]
 mod tests;
@@ -14,6 +15,7 @@ use alloc::{
     vec::Vec,
 };
 
+use self::displacement::Exclusions;
 pub use self::obstacle::{Eligibility, Obstacle};
 use crate::{
     database::catalog::Catalog,
@@ -105,9 +107,18 @@ pub struct TargetPlacement {
 ///
 /// Services are placed in order of their levels, then of their names, so a service that is to be `with` another is
 /// placed after it. A service whose requirement runs nowhere stays unplaced, and takes no place from others (U1). Each
-/// instance gets the suitable node with the lowest cost.
+/// instance gets the suitable node with the lowest cost. A service then gives way to a later one that has no other node.
 #[must_use]
 pub fn place(catalog: &Catalog, levels: &BTreeMap<ServiceName, u32>, facts: &PlacementFacts) -> TargetPlacement {
+    displacement::make_room(|exclusions| place_in_order(catalog, levels, facts, exclusions))
+}
+
+fn place_in_order<'a>(
+    catalog: &'a Catalog,
+    levels: &BTreeMap<ServiceName, u32>,
+    facts: &'a PlacementFacts,
+    exclusions: Exclusions,
+) -> Placer<'a> {
     let mut order: Vec<&Service> = catalog.services.values().map(AsRef::as_ref).collect();
     order.retain(|service| catalog.is_wanted(&service.name));
     // The services are already sorted by name.
@@ -126,16 +137,15 @@ pub fn place(catalog: &Catalog, levels: &BTreeMap<ServiceName, u32>, facts: &Pla
         }
     }
     let pending = order.iter().rev().enumerate().map(|(rank, service)| (&service.name, (rank, *service))).collect();
-    let (result, assigned, load, unusable) =
-        (TargetPlacement::default(), BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+    let (result, assigned, load, unusable_nodes) = <_>::default();
     let mut placer =
-        Placer { catalog, facts, excluded_by, followers, pending, result, assigned, load, unusable_nodes: unusable };
+        Placer { catalog, facts, exclusions, excluded_by, followers, pending, result, assigned, load, unusable_nodes };
     for service in order {
         placer.pending.remove(&service.name);
         placer.place(service);
         placer.mark_unusable(service);
     }
-    placer.result
+    placer
 }
 
 type Criterion<'a> = &'a dyn Fn(&Slot, &NodeName) -> bool;
@@ -143,6 +153,7 @@ type Criterion<'a> = &'a dyn Fn(&Slot, &NodeName) -> bool;
 struct Placer<'a> {
     catalog: &'a Catalog,
     facts: &'a PlacementFacts,
+    exclusions: Exclusions,
     /// For each service, the services that are to be apart from it.
     excluded_by: BTreeMap<&'a ServiceName, Vec<&'a ServiceName>>,
     /// For each service, the services that must be with it.

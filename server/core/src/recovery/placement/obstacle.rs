@@ -199,6 +199,7 @@ impl Placer<'_> {
         let apart = self
             .anti_affinities(service)
             .find(|other| self.is_placed_on(other, host))
+            .or_else(|| self.exclusions.get(&service.name)?.get(&host.name))
             .map(|other| Obstacle::Apart(other.clone()));
         apart
             .or_else(|| {

@@ -166,6 +166,21 @@ fn u1_failover_displaces_only_the_last_service() {
 }
 
 #[test]
+fn u1_service_gives_way_to_a_rival_without_another_node() {
+    let (mut backup, mut db) = (service("backup", &[]), service("db", &[]));
+    (backup.placement.apart, backup.placement.preferred) = (vec![name("vip")], vec![node("n2")]);
+    (db.placement.preferred, db.placement.only_preferred) = (vec![node("n2")], true);
+    let catalog = catalog(vec![backup, db, follower("vip", "db")]);
+    let running = ["backup", "db"].map(|text| instance_on(text, "n2")).into();
+    let mut facts = PlacementFacts { hosts: sites(&[("n2", "a"), ("n3", "a")]), running, ..facts() };
+    let goal = goal_for(&catalog, &facts);
+    assert_eq!((hosts(&goal, "backup"), hosts(&goal, "vip")), (vec!["n3".into()], vec!["n2".into()]));
+    assert_eq!(goal_for(&catalog, &PlacementFacts { running: goal.units.clone(), ..facts.clone() }), goal);
+    facts.failed.insert((name("backup"), node("n3")), (false, 1));
+    assert_eq!(hosts(&goal_for(&catalog, &facts), "backup"), ["n2"], "it would fail on the other node");
+}
+
+#[test]
 fn u1_blocked_service_does_not_exclude_its_rival() {
     let (mut web, mut rival) = (service("web", &[]), service("shy", &[]));
     web.placement.with = Some(name("vip"));
