@@ -22,7 +22,7 @@ use crate::{
     },
     types::{
         Duration, NodeName, ServiceName, Slot,
-        service::{Failover, InTransition, LossTimes, WithoutQuorum},
+        service::{Failover, InTransition, LossTimes, Service, WithoutQuorum},
     },
 };
 
@@ -35,6 +35,7 @@ const MAX_LISTED_NODES: usize = 16;
 pub fn failover_times(catalog: &Catalog) -> BTreeMap<ServiceName, Duration> {
     let order = dependency_order(catalog, &catalog.levels());
     let delays = stop_delays(order.iter().rev().map(AsRef::as_ref));
+    let remote_stops = remote_stop_times(catalog, &order);
     let mut unbounded = BTreeSet::new();
     let mut times = BTreeMap::new();
     for service in order.iter().filter(|service| service.is_exclusive()) {
@@ -52,10 +53,30 @@ pub fn failover_times(catalog: &Catalog) -> BTreeMap<ServiceName, Duration> {
         let time = service
             .dependencies()
             .filter_map(|dependency| times.get(dependency).copied())
+            .chain(remote_stops.get(&service.name).copied().filter(|_| service.is_single()))
             .fold(own_time, Duration::max);
         times.insert(service.name.clone(), time);
     }
     times
+}
+
+/// Returns, for each service, the time in which the services that require it stop on other nodes. It starts again only
+/// after them.
+fn remote_stop_times<'a>(catalog: &Catalog, order: &'a [Arc<Service>]) -> BTreeMap<&'a ServiceName, Duration> {
+    let (mut all, mut remote) = (BTreeMap::<_, Duration>::new(), BTreeMap::<_, Duration>::new());
+    let first = |service: &Service| catalog.first_member(service).map(|first| first.name.clone());
+    for service in order.iter().rev().filter(|service| !service.task) {
+        let end = service.stop_timeout.saturating_add(all.get(&service.name).copied().unwrap_or_default());
+        let (remote_end, group) = (remote.get(&service.name).copied().unwrap_or_default(), first(service));
+        for name in &service.requires {
+            let is_local = group.is_some() && catalog.services.get(name).and_then(|other| first(other)) == group;
+            for (times, time) in [(&mut all, end), (&mut remote, if is_local { remote_end } else { end })] {
+                let longest = times.entry(name).or_default();
+                *longest = time.max(*longest);
+            }
+        }
+    }
+    remote
 }
 
 /// Returns, for each service with fencing, the time in which a lost node may stop it before a device fences the node.

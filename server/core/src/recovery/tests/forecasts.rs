@@ -21,6 +21,18 @@ fn u9_plan_names_each_instance_that_restarts_with_a_changed_one() {
 }
 
 #[test]
+fn failover_time_includes_the_stops_of_dependents_on_other_nodes() {
+    let dependent = |text: &str, required: &str, seconds| Service {
+        stop_timeout: Duration::from_secs(seconds),
+        ..service(text, &[required])
+    };
+    let mut vip = dependent("vip", "db", 100);
+    vip.placement.with = Some(name("db"));
+    let services = vec![service("db", &[]), vip, dependent("app", "vip", 30), dependent("web", "app", 10)];
+    assert_eq!(crate::recovery::failover_times(&catalog(services))[&name("db")], Duration::from_secs(40));
+}
+
+#[test]
 fn u9_failback_tries_a_broken_node_once() {
     for broken in ["db", "web"] {
         let mut services = chain();
