@@ -394,6 +394,8 @@ database_test_redis_script_loads_existing_data_or_refuses_to_start() {
 
   rm -r "${folder:?}"/* && cp "$R/old.rdb" "$folder"
   printf '%s\n' 'dir /var/lib/redis' "DBFILENAME 'old.rdb'" 'appendonly yes' >"$R/redis.conf"
+  printf '%s\n' "include $R/redis.conf" 'bind 127.0.0.1 -::1' >"$R/local.conf"
+  OCF_RESOURCE_INSTANCE=db OCF_RESKEY_config=$R/local.conf exits 1 'only to loopback' role pre-start
   OCF_RESOURCE_INSTANCE=db OCF_RESKEY_config=$R/redis.conf role pre-start
   on n1 redis-server "$R/redis.conf" --daemonize yes
   await says '^kept$' on n1 redis-cli get key
@@ -410,6 +412,10 @@ database_test_redis_script_gives_no_score_without_its_time() {
   on n1 redis-cli shutdown
   role start --min-replicas-to-write 1 &
   await says '^0$' role score
+  QUORATE_PROMOTED_NODES=10.0.0.2 role follow
+  exits 1 'never synchronized' role score
+  role demote
+  exits 1 'never synchronized' role score
   export QUORATE_HAS_ROLE=1
   role promote
   exits 1 'cannot write the key' role score
