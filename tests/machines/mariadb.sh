@@ -169,8 +169,13 @@ database_test_mariadb_skips_no_write_in_its_relay_log() {
   await mariadb_has n3 4
 }
 
-database_test_mariadb_prepares_no_transaction_after_its_demotion() {
+database_test_mariadb_lets_no_application_write_after_its_demotion() {
   start_mariadb_example
+  mariadb n1 'create procedure test.add_number(x int) insert into test.numbers values (x)'
+  await says 'test.add_number could write on a replica' q status
+  mariadb n1 'alter procedure test.add_number sql security invoker'
+  await q status --check
+
   mariadb n1 'create user app@localhost; grant all on test.* to app@localhost'
   {
     echo "xa start 'a'; insert into test.numbers values (2); xa end 'a';"
