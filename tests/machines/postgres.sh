@@ -181,6 +181,25 @@ slow_test_postgres_with_a_full_disk_gives_up_its_role() {
   says '^1$' sql "$(promoted_node)" 'select min(i) from t'
 }
 
+slow_test_postgres_is_not_promoted_while_its_replicas_confirm_for_a_primary_without_agent() {
+  local old
+  export AWAIT_SECONDS=180
+  load_example quorate
+  prepare_machines
+  set_up
+  await is_settled
+  old=$(promoted_node)
+  AT=$(others "$old" | head -n 1)
+  await says '^2$' sql "$old" "select count(*) from pg_stat_replication where state = 'streaming'"
+  on "$old" pkill -KILL -f "^$(command -v quorated)"
+  await says "still replicates from $old" q service why pg
+  sql "$old" 'create table t as select 1'
+  not promoted_node
+  start_agent "$old"
+  await promoted_on pg .
+  await says '^1$' sql "$(promoted_node)" 'table t'
+}
+
 slow_test_postgres_whose_disk_hangs_is_reported_and_keeps_its_rows() {
   local disk=$R/n1.disk/var/lib/postgresql
   export AWAIT_SECONDS=180
