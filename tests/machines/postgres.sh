@@ -200,6 +200,19 @@ slow_test_postgres_is_not_promoted_while_its_replicas_confirm_for_a_primary_with
   await says '^1$' sql "$(promoted_node)" 'table t'
 }
 
+slow_test_postgres_does_not_switch_over_during_a_rewind() {
+  export AWAIT_SECONDS=180
+  load_example quorate
+  prepare_machines
+  set_up
+  await is_settled
+  PGAPPNAME=pg_rewind "$BIN/psql" -h "$(promoted_node)" -U postgres -c 'select pg_sleep(600)' &
+  await says 'being rewound from it' q status
+  exits 5 'score command fails' q service switchover pg
+  sql "$(promoted_node)" "select pg_terminate_backend(pid) from pg_stat_activity where application_name = 'pg_rewind'"
+  await q service switchover pg --dry-run
+}
+
 slow_test_postgres_whose_disk_hangs_is_reported_and_keeps_its_rows() {
   local disk=$R/n1.disk/var/lib/postgresql
   export AWAIT_SECONDS=180
