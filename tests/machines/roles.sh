@@ -401,6 +401,30 @@ database_test_redis_script_loads_existing_data_or_refuses_to_start() {
   await says '^kept$' on n1 redis-cli get key
 }
 
+database_test_redis_script_ranks_a_primary_first_that_has_refused_its_stamps() {
+  local score
+  role() { on n1 sh "$R/redis-role" "$@"; }
+  # shellcheck disable=SC2329 # await calls it
+  has_stamp() { (($(role score) % (1 << 31) < 1000000)); }
+  install_redis_role
+  own_folder /var/lib/redis redis
+  power n1 on
+  role start &
+  await role ready
+  QUORATE_HAS_ROLE=1 role promote
+  on n1 redis-cli config set requirepass changed
+  REDISCLI_AUTH=changed on n1 redis-cli set key late
+  score=$(REDISCLI_AUTH=changed role score)
+  await awk "END { exit !(\$1 > $((score >> 31))) }" "$R/n1.disk/var/lib/redis/quorate-6379.unstamped"
+  REDISCLI_AUTH=changed on n1 redis-cli shutdown
+  role start &
+  await role ready
+  # A replica with the same time adds its offset since then.
+  (($(role score) > (score >> 31 << 31) + 1000000))
+  QUORATE_HAS_ROLE=1 role promote
+  await has_stamp
+}
+
 database_test_redis_script_gives_no_score_without_its_time() {
   role() { on n1 sh "$R/redis-role" "$@"; }
   install_redis_role
