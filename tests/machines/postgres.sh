@@ -13,7 +13,11 @@ database_test_postgres_keeps_confirmed_rows() {
   load_example steps quorate
   # A lost node may have begun the timelines up to the recorded one, so no promotion must use them.
   # shellcheck disable=SC2329 # run_steps calls it
-  end_switchover() { await q attribute set timeline-pg '20 n9'; }
+  end_switchover() {
+    # The first score of the new primary also writes that record.
+    await not on "$(primary)" test -e /run/pg-score.pg.reserved
+    await q attribute set timeline-pg '20 n9'
+  }
   run_steps switchover power_failure
   (($(awk '$1 == "direct" { last = $3 } END { print "0x" last }' "$R/writes") > 20))
 }
