@@ -170,22 +170,32 @@ database_test_mariadb_skips_no_write_in_its_relay_log() {
 }
 
 database_test_mariadb_lets_no_application_write_after_its_demotion() {
-  start_mariadb_example
+  prepare_mariadb_example
+  echo "init_connect = 'set @greeting = 7'" | tee -a "$R"/n?.disk/etc/mysql/my.cnf
+  apply <"$R/mariadb.toml"
+  writes_on n1 1
   mariadb n1 'create procedure test.add_number(x int) insert into test.numbers values (x)'
   await says 'test.add_number could write on a replica' q status
+  mariadb n1 'create user app@localhost; grant all on test.* to app@localhost'
+  await says 'READ ONLY transaction' on n3 mysql -u app -e 'call test.add_number(2)'
+  says '^7$' on n3 mysql -u app -e 'select @greeting'
   mariadb n1 'alter procedure test.add_number sql security invoker'
   await q status --check
 
-  mariadb n1 'create user app@localhost; grant all on test.* to app@localhost'
   {
     echo "xa start 'a'; insert into test.numbers values (2); xa end 'a';"
     await mariadb_is_primary n2
     echo "xa prepare 'a';"
   } | on n1 mysql -u app &
   await says '^1$' mariadb n1 'select trx_rows_modified from information_schema.innodb_trx'
+  local writer=$!
+  on n2 mysql -u app -e 'do sleep(1000)' &
+  await says 'do sleep' mariadb n2 'show processlist'
   q service switchover db --to n2 --wait=90s
+  not wait "$writer"
   not wait $!
-  writes_on n2 2
+  on n2 mysql -u app -e 'call test.add_number(2)'
+  writes_on n2 3
 
   mariadb n3 'set global rpl_semi_sync_master_enabled = 1, global rpl_semi_sync_master_timeout = 3600000'
   printf '%s\n' '[mysql]' table skip-column-names | tee -a "$R"/n?.disk/etc/mysql/my.cnf

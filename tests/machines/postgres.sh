@@ -264,7 +264,7 @@ slow_test_postgres_is_rewound_with_a_long_log_and_read_only_files() {
   await says 'cannot overwrite .*/foreign' q service why pg
   install -m 600 /dev/stdin "$R/$(promoted_node).disk$DATA/private" <<<root
   rm "$R/$old.disk$DATA/foreign"
-  await says 'cannot read a file on .*private' q service why pg
+  await says 'cannot read the files of .*private' q service why pg
   rm "$R"/n?.disk"$DATA"/private
   await says '^1$' sql "$old" 'select max(i) from t'
 }
