@@ -97,7 +97,7 @@ test_maintenance_covers_a_whole_group_with_fencing() {
   q maintenance on --service lv --reason test
   on n1 touch /run/y
   q maintenance off --service lv
-  await says 'a probe found service fs/0 on n1' q history
+  await says 'a probe found service fs on n1' q history
 }
 
 test_storage_is_probed_after_the_wait_for_a_proof() {

@@ -88,7 +88,7 @@ test_end_of_maintenance_probes_all_nodes() {
   on n2 touch /run/resource
   q maintenance off
   await not on n2 test -e /run/resource
-  await says 'a probe found service r/0 on n2' q history
+  await says 'a probe found service r on n2' q history
 }
 
 test_node_without_the_secret_probes_and_is_not_fenced_for_it() {

@@ -35,9 +35,12 @@ pub async fn record_failures(
                 FailureKind::ConfirmedStop => format!(
                     "service {slot:?} counts as ended on {node}, since somebody created its file `{CONFIRMATION_FILE}`"
                 ),
-                FailureKind::Stray => {
-                    format!("a probe found service {slot:?} on {node}, where it must not run, so it is stopped there")
-                }
+                // A probe does not know the number of the instance.
+                FailureKind::Stray => format!(
+                    "a probe found service {} on {node}, where the agent had not started it, so it is stopped there",
+                    slot.service
+                ),
+                FailureKind::Adoption => format!("service {slot:?} failed on {node} after a probe found it: {reason}"),
                 FailureKind::WrongRole => {
                     format!("service {slot:?} was promoted on {node} without the role, and is demoted")
                 }

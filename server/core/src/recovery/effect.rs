@@ -340,8 +340,10 @@ pub enum FailureKind {
     ConfirmedStop,
     /// The stop took too long, and the instance was killed.
     Kill,
-    /// A probe has found a copy that must not run, and that copy is stopped.
+    /// A probe has found a copy that the agent has not started, and that copy is stopped.
     Stray,
+    /// The start that should adopt such a copy has failed.
+    Adoption,
     /// A replica was promoted without the role, and is demoted.
     WrongRole,
 }

@@ -10,8 +10,8 @@ use alloc::{
 };
 
 use super::{
-    Directive, DirectiveError, Effect, ForecastScenario, ParticipantCall, ParticipantSpec, PlacementHost,
-    PrimaryConfig, ProbeResult, ProcessEvent, ProcessEventKind, ProcessOrder, Recovery,
+    Directive, DirectiveError, Effect, FailureKind, ForecastScenario, ParticipantCall, ParticipantSpec, PlacementHost,
+    PrimaryConfig, ProbeResult, ProcessEvent, ProcessEventKind, ProcessOrder, Recovery, RecoveryUpdate,
 };
 use crate::{
     coordination::{EndCause, Reply},
@@ -66,6 +66,8 @@ struct Cluster {
     /// The nodes that receive messages, but whose own messages are lost.
     muted: BTreeSet<NodeName>,
     log: Vec<String>,
+    /// The published failures, with their reasons.
+    failures: Vec<(FailureKind, String)>,
     /// Effects to execute, in order.
     queue: VecDeque<(NodeName, Effect)>,
     is_executing: bool,
@@ -236,6 +238,9 @@ impl Cluster {
                 ParticipantCall::Phase { phase, .. } => alloc::format!("{host}: program {id} {phase:?}"),
                 ParticipantCall::Isolated { phase } => alloc::format!("{host}: program {id} isolated in {phase:?}"),
             }),
+            Effect::Publish(RecoveryUpdate::Failure(kind, report)) => {
+                self.failures.push((kind, report.reason.to_string()))
+            }
             Effect::Send { .. } | Effect::Publish(_) => {}
         }
     }

@@ -191,7 +191,10 @@ fn write_recovery(recovery_update: &RecoveryUpdate) {
         RecoveryUpdate::Failure(kind, UnitReport { slot, reason: why, .. }) => match kind {
             FailureKind::Stop => warn!(%slot, why, "service fails to stop"),
             FailureKind::ConfirmedStop => warn!(%slot, "an operator has confirmed the end of a service"),
-            FailureKind::Stray => warn!(%slot, "a probe found a service that must not run here"),
+            FailureKind::Stray => {
+                warn!(%slot, "a probe found a service that the agent has not started, and it is stopped")
+            }
+            FailureKind::Adoption => warn!(%slot, why, "service that a probe found has failed to become ready"),
             FailureKind::Kill => warn!(%slot, "service did not stop in time, and was killed"),
             FailureKind::WrongRole => warn!(%slot, "service is promoted without the role, and is demoted"),
             FailureKind::Run => {}

@@ -101,6 +101,9 @@ impl Member {
             (unit.deferred_stop, unit.stop_deadline, unit.retry_end, unit.extra_reason_count) = (None, None, None, 0);
             // The adoption of a stray can end before its runner starts. The resource is then still there, so stop it.
             if unit.safety.is_stray && unit.is_adoption {
+                if unit.state == (State::Stopping { failed: true }) {
+                    out.push(Effect::Publish(RecoveryUpdate::Failure(FailureKind::Adoption, unit.report(&slot, None))));
+                }
                 unit.state = State::Stray;
                 return self.stop(now, &slot, Duration::ZERO, false, out);
             }

@@ -22,7 +22,7 @@ use crate::{
     },
     types::{
         Duration, NodeName, ServiceName, Slot,
-        service::{Failover, InTransition, LossTimes, Service, WithoutQuorum},
+        service::{Count, Failover, InTransition, LossTimes, RoleRules, Service, WithoutQuorum},
     },
 };
 
@@ -30,7 +30,7 @@ use crate::{
 const MAX_LISTED_NODES: usize = 16;
 
 /// Returns the worst-case failover time of each single-instance service, counted from when the cluster has quorum
-/// without the lost node. Leaves out services that wait for fencing or an operator, and their dependents.
+/// without the lost node. Leaves out services that wait for fencing, an operator or the lost node, and their dependents.
 #[must_use]
 pub fn failover_times(catalog: &Catalog) -> BTreeMap<ServiceName, Duration> {
     let order = dependency_order(catalog, &catalog.levels());
@@ -41,6 +41,7 @@ pub fn failover_times(catalog: &Catalog) -> BTreeMap<ServiceName, Duration> {
     for service in order.iter().filter(|service| service.is_exclusive()) {
         if service.failover == Failover::Manual
             || catalog.requires_fencing(service)
+            || needs_all_replicas(catalog, service)
             || service.dependencies().any(|dependency| unbounded.contains(dependency))
         {
             unbounded.insert(&service.name);
@@ -58,6 +59,14 @@ pub fn failover_times(catalog: &Catalog) -> BTreeMap<ServiceName, Duration> {
         times.insert(service.name.clone(), time);
     }
     times
+}
+
+/// Returns whether a service is a role whose `min_ready` counts each of several replicas.
+fn needs_all_replicas(catalog: &Catalog, service: &Service) -> bool {
+    service.as_role().is_some_and(|(replicas, RoleRules { min_ready, .. })| {
+        let count = catalog.services.get(replicas).map(|replicas| replicas.placement.count);
+        min_ready > 1 && count == Some(Count::Exactly(min_ready))
+    })
 }
 
 /// Returns, for each service, the time in which the services that require it stop on other nodes. It starts again only

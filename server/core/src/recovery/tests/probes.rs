@@ -100,3 +100,15 @@ fn f1_result_of_a_probe_expires_in_maintenance() {
     cluster.advance(60_000);
     assert_eq!(cluster.take_log(), [""; 0]);
 }
+
+#[test]
+fn adoption_that_takes_too_long_is_published_with_its_reason() {
+    let mut cluster = Cluster::new(&["n1"], vec![]);
+    cluster.strays.insert((node("n1"), slot("fs")));
+    cluster.hangs.insert((node("n1"), "fs".into()));
+    let mut fs = Service { start_timeout: Duration::from_secs(2), ..service("fs", &[]) };
+    fs.safeguards.probe = true;
+    cluster.edit(vec![Edit::Put(fs.into())]);
+    cluster.advance(3000);
+    assert_eq!(cluster.failures[0], (FailureKind::Adoption, "not ready within 2s".into()));
+}

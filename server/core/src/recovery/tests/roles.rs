@@ -112,3 +112,15 @@ fn power_failure(cluster: &mut Cluster) {
 fn drain(cluster: &mut Cluster) {
     cluster.edit(vec![Edit::Drain(node("n1"), Some(String::new()))]);
 }
+
+#[test]
+fn role_that_needs_all_replicas_has_no_failover_time() {
+    for (min_ready, has_time) in [(2, true), (3, false)] {
+        let mut replicas = database(3);
+        let promotion = Promotion::Role(RoleRules { min_ready, has_score_command: true });
+        let role = Service { promotion, ..Service::clone(replicas.role().unwrap()) };
+        replicas.promotion = Promotion::Replicas(role.into());
+        let times = crate::recovery::failover_times(&catalog(vec![replicas, address()]));
+        assert_eq!([name("db").role(), name("vip")].map(|name| times.contains_key(&name)), [has_time; 2]);
+    }
+}
