@@ -26,6 +26,7 @@ database_test_postgres_keeps_the_unlogged_rows_of_an_existing_database() {
   load_example
   prepare_machines
   local -x OCF_RESKEY_bindir=$BIN OCF_RESKEY_pgdata=$R/n1.disk$DATA QUORATE_PROMOTED_NODES=''
+  exits 1 'has no database' /usr/local/sbin/pg-rewind
   as_postgres "$BIN/initdb" --no-sync "$OCF_RESKEY_pgdata"
   as_postgres "$BIN/postgres" --single -D "$OCF_RESKEY_pgdata" postgres <<<'create unlogged table t as select 1'
   exits 1 'would empty its unlogged tables' /usr/local/sbin/pg-rewind

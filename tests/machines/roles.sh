@@ -425,6 +425,23 @@ database_test_redis_script_ranks_a_primary_first_that_has_refused_its_stamps() {
   await has_stamp
 }
 
+database_test_redis_script_keeps_its_time_running_after_a_clock_was_set_back() {
+  local time=$((EPOCHSECONDS + 3600))
+  role() { on n1 env QUORATE_HAS_ROLE=1 sh "$R/redis-role" "$@"; }
+  # shellcheck disable=SC2329 # await calls it
+  is_after() { (($(role score) >> 31 > $1)); }
+  install_redis_role
+  own_folder /var/lib/redis redis
+  power n1 on
+  role start &
+  await role ready
+  role promote
+  on n1 redis-cli set quorate:time "$time 0 0"
+  await is_after $((time + 2))
+  on n1 redis-cli flushall
+  is_after $((time + 2))
+}
+
 database_test_redis_script_gives_no_score_without_its_time() {
   role() { on n1 sh "$R/redis-role" "$@"; }
   install_redis_role
