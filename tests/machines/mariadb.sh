@@ -170,16 +170,13 @@ database_test_mariadb_skips_no_write_in_its_relay_log() {
 }
 
 database_test_mariadb_lets_no_application_write_after_its_demotion() {
-  prepare_mariadb_example
-  echo "init_connect = 'set @greeting = 7'" | tee -a "$R"/n?.disk/etc/mysql/my.cnf
-  apply <"$R/mariadb.toml"
-  writes_on n1 1
+  start_mariadb_example
+  mariadb n1 'create user app@localhost, admin@localhost; grant all on test.* to app@localhost; grant all on *.* to admin@localhost'
   mariadb n1 'create procedure test.add_number(x int) insert into test.numbers values (x)'
-  await says 'test.add_number could write on a replica' q status
-  mariadb n1 'create user app@localhost; grant all on test.* to app@localhost'
-  await says 'READ ONLY transaction' on n3 mysql -u app -e 'call test.add_number(2)'
-  says '^7$' on n3 mysql -u app -e 'select @greeting'
-  mariadb n1 'alter procedure test.add_number sql security invoker'
+  await says 'read-only option' on n3 mysql -u app -e 'call test.add_number(2)'
+  mariadb n1 'create definer = admin@localhost procedure test.clear() reads sql data delete from test.numbers'
+  await says 'test.clear could write on a replica' q status
+  mariadb n1 'revoke read_only admin on *.* from admin@localhost'
   await q status --check
 
   {
@@ -188,11 +185,7 @@ database_test_mariadb_lets_no_application_write_after_its_demotion() {
     echo "xa prepare 'a';"
   } | on n1 mysql -u app &
   await says '^1$' mariadb n1 'select trx_rows_modified from information_schema.innodb_trx'
-  local writer=$!
-  on n2 mysql -u app -e 'do sleep(1000)' &
-  await says 'do sleep' mariadb n2 'show processlist'
   q service switchover db --to n2 --wait=90s
-  not wait "$writer"
   not wait $!
   on n2 mysql -u app -e 'call test.add_number(2)'
   writes_on n2 3

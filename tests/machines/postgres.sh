@@ -26,6 +26,7 @@ database_test_postgres_keeps_the_unlogged_rows_of_an_existing_database() {
   load_example
   prepare_machines
   local -x OCF_RESKEY_bindir=$BIN OCF_RESKEY_pgdata=$R/n1.disk$DATA QUORATE_PROMOTED_NODES=''
+  local -x OCF_RESKEY_start_opts="-c cluster_name='two words'"
   exits 1 'has no database' /usr/local/sbin/pg-rewind
   as_postgres "$BIN/initdb" --no-sync "$OCF_RESKEY_pgdata"
   as_postgres "$BIN/postgres" --single -D "$OCF_RESKEY_pgdata" postgres <<<'create unlogged table t as select 1'
@@ -211,10 +212,14 @@ slow_test_postgres_does_not_switch_over_during_a_rewind() {
   prepare_machines
   set_up
   await is_settled
+  # The session of another user is no rewind, so it does not hold up the last command.
+  sql "$(promoted_node)" 'create role reader login'
+  PGAPPNAME=pg_rewind "$BIN/psql" -h "$(promoted_node)" -U reader postgres -c 'select pg_sleep(600)' &
+  await says reader sql "$(promoted_node)" 'select usename from pg_stat_activity'
   PGAPPNAME=pg_rewind "$BIN/psql" -h "$(promoted_node)" -U postgres -c 'select pg_sleep(600)' &
   await says 'being rewound from it' q status
   exits 5 'score command fails' q service switchover pg
-  sql "$(promoted_node)" "select pg_terminate_backend(pid) from pg_stat_activity where application_name = 'pg_rewind'"
+  sql "$(promoted_node)" "select pg_terminate_backend(pid) from pg_stat_activity where application_name = 'pg_rewind' and usename = 'postgres'"
   await q service switchover pg --dry-run
 }
 
