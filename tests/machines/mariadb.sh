@@ -195,15 +195,21 @@ database_test_mariadb_lets_no_application_write_after_its_demotion() {
   q service switchover db --to n3 --wait=90s
 }
 
-slow_test_mariadb_closes_its_clients_with_one_connection() {
+slow_test_mariadb_closes_its_clients_with_one_connection_and_repeats_a_refused_one() {
   start_mariadb_example
   mariadb n1 'create user app@localhost'
   on n3 sh -c 'for _ in $(seq 50); do mysql -u app -e "do sleep(1000)" & done; wait' &
   await says '^50$' mariadb n3 "select count(*) from information_schema.processlist where info like 'do sleep%'"
-  printf '#!/bin/sh\necho >>%s/calls\nexec /usr/bin/mariadb "$@"\n' "$R" | install -D /dev/stdin "$R/counter/mariadb"
+  install -D /dev/stdin "$R/counter/mariadb" <<END
+#!/bin/sh
+echo >>$R/calls
+! mkdir $R/refused 2>/dev/null || { echo 'ERROR 1040 (08004): Too many connections' >&2; exit 1; }
+exec /usr/bin/mariadb "\$@"
+END
+  on n3 env PATH="$R/counter:$PATH" "$R/mariadb-role" score
   on n3 env PATH="$R/counter:$PATH" "$R/mariadb-role" demote
   wait $!
-  (($(wc -l <"$R/calls") < 10))
+  (($(wc -l <"$R/calls") < 30))
 }
 
 slow_test_mariadb_gets_its_own_writes_back_after_a_repair() {

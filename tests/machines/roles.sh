@@ -383,12 +383,14 @@ database_test_redis_script_loads_existing_data_or_refuses_to_start() {
   cp "$folder/old.rdb" "$R"
   exits 1 'without the data in /var/lib/redis/old.rdb' role start
   exits 1 'set REDIS_DIR' role start --dir /srv
+  exits 1 'only to loopback' role start --bind 127.0.0.1 -::1
   touch "$folder/appendonly.aof"
   exits 1 'has old.rdb and an append-only file' role start --dbfilename old.rdb
   rm "$folder/appendonly.aof"
   for _ in 1 2; do
-    role start --dbfilename old.rdb &
+    role start --dbfilename old.rdb --daemonize yes &
     await says '^kept$' on n1 redis-cli get key
+    says '^no$' on n1 redis-cli config get daemonize
     on n1 redis-cli shutdown save
   done
 
