@@ -31,8 +31,9 @@ database_test_postgres_keeps_the_unlogged_rows_of_an_existing_database() {
   as_postgres "$BIN/initdb" --no-sync "$OCF_RESKEY_pgdata"
   as_postgres "$BIN/postgres" --single -D "$OCF_RESKEY_pgdata" postgres <<<'create unlogged table t as select 1'
   exits 1 'would empty its unlogged tables' /usr/local/sbin/pg-rewind
-  as_postgres touch "$OCF_RESKEY_pgdata/quorate-started"
+  as_postgres touch "$OCF_RESKEY_pgdata"/{quorate-started,postmaster.pid}
   /usr/local/sbin/pg-rewind
+  [ ! -e "$OCF_RESKEY_pgdata/postmaster.pid" ]
 }
 
 slow_test_postgres_replicas_with_a_password_get_the_higher_limits_of_their_primary() {

@@ -680,3 +680,26 @@ test_obstacles_to_a_switchover_are_explained() {
   AT=n2 await says '1 member' q status
   AT=n2 await says QUORUM_LOST q service switchover db --to n3
 }
+
+test_failing_replica_is_explained_and_the_last_primary_is_not_restarted() {
+  database() {
+    echo "[services.db]
+      command = ['sh', '-c', 'if [ -e $R/\$QUORATE_NODE.broken ]; then echo no disk; exit 1; fi; while sleep .01; do echo fine $1; done']
+      placement.instances = 3
+      promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'], min_ready = 2, preferred = ['n1'] }"
+  }
+  start_cluster
+  database 1 | apply
+  touch "$R/n3.broken"
+  q service restart db --node n3
+  await says 'What helps: quorate service restart db --node n3' q service why db
+  says 'no disk' q service why db
+  database 2 | not says 'no primary' q service apply - --dry-run
+
+  q drain n3 --reason test
+  q drain n2 --reason test
+  REPLICAS=1 await promoted_on db n1
+  database 2 | says 'would have no primary' q service apply - --dry-run
+  exits 5 'would have no primary' q service restart db
+  exits 5 'would have no primary' q service restart db --node n1
+}

@@ -50,9 +50,9 @@ fn warn_of_silent_nodes(silent_nodes: &[String]) {
     }
 }
 
-/// Returns the last few lines of output; empty if the call fails.
-pub async fn last_lines(app: &App, service: &str) -> Vec<v1::OutputLine> {
-    let request =
-        v1::ReadServiceOutputRequest { service: service.to_owned(), lines: Some(TAIL_LINES), ..Default::default() };
+/// Returns the last few lines of output on a node, or on all if its name is empty; none if the call fails.
+pub async fn last_lines(app: &App, service: &str, node_name: String) -> Vec<v1::OutputLine> {
+    let (service, lines) = (service.to_owned(), Some(TAIL_LINES));
+    let request = v1::ReadServiceOutputRequest { service, node_name, lines, ..Default::default() };
     app.client.service_output(request).await.map(|response| response.lines).unwrap_or_default()
 }

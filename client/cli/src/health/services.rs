@@ -23,7 +23,7 @@ pub fn down_services(endpoint: &str, defined: &[v1::DefinedService], recovery: &
                 || entry.role.iter().flat_map(|role| &role.instances).copied().any(awaits_operator)
                 || entry.state() == "waiting" && entry.role.as_ref().is_some_and(|role| role.is_vacant_in_maintenance())
                 || matches!(entry.state(), "starting" | "waiting")
-                    && entry.instances.iter().any(|entry| entry.tries > 0)
+                    && (entry.instances.iter().any(|entry| entry.tries > 0) || failed_promotion(entry).is_some())
         })
         .collect();
     let mut problems: Vec<Problem> =
@@ -93,8 +93,13 @@ fn describe(
 ) -> Problem {
     let name = status.name();
     let cause = diagnose(name, defined, recovery).and_then(|diagnosis| diagnosis.causes.into_iter().next());
-    let text = cause.map_or_else(|| format!("{name} does not run"), |cause| cause.text);
+    let text =
+        failed_promotion(status).or(cause.map(|cause| cause.text)).unwrap_or_else(|| format!("{name} does not run"));
     problem(ProblemKind::Service, escape(&text), status.nodes(), &format!("service why {name}"), endpoint)
+}
+
+fn failed_promotion(status: &ServiceStatus<'_>) -> Option<String> {
+    status.role.as_ref()?.failed_promotion()
 }
 
 #[cfg(test)]
@@ -140,5 +145,43 @@ mod tests {
             1,
             "it starts after its failures on another node"
         );
+    }
+
+    #[test]
+    fn failed_promotion_is_a_problem_during_its_next_attempt_and_beside_a_lost_replica() {
+        let count = Some(v1::placement::Count::Instances(2));
+        let (placement, promoted) = (v1::Placement { count, ..v1::Placement::default() }, v1::Promotion::default());
+        let service = v1::Service {
+            name: "db".to_owned(),
+            placement: Some(placement),
+            promoted: Some(promoted),
+            ..v1::Service::default()
+        };
+        let intent = ServiceIntent::Run.into();
+        let defined = [v1::DefinedService { service: Some(service), intent, ..v1::DefinedService::default() }];
+        let instance = |name: &str, node: &str, state: InstanceState| v1::ServiceInstance {
+            service: name.to_owned(),
+            node_name: node.to_owned(),
+            wanted: true,
+            state: state.into(),
+            ..v1::ServiceInstance::default()
+        };
+        let role = v1::ServiceInstance { tries: 2, ..instance("db:promoted", "n1", InstanceState::Starting) };
+        let replica = v1::Replica {
+            service: "db".to_owned(),
+            node_name: "n2".to_owned(),
+            score: Some(1),
+            ..v1::Replica::default()
+        };
+        let instances =
+            vec![instance("db", "n1", InstanceState::Ready), instance("db", "n2", InstanceState::Ready), role];
+        let mut recovery = v1::Recovery { instances, replicas: vec![replica], ..v1::Recovery::default() };
+        for _ in 0..2 {
+            let problems = down_services("a:1", &defined, &recovery);
+            assert_eq!(problems[0].text, "db on n1 is being promoted (failed 2 times)");
+            let advice = diagnose("db", &defined, &recovery).map(|diagnosis| diagnosis.advice);
+            assert_eq!(advice, Some(vec!["quorate service switchover db --to n2 --force --dry-run".to_owned()]));
+            recovery.unplaced.push(v1::UnplacedInstance { service: "db".to_owned(), ..Default::default() });
+        }
     }
 }

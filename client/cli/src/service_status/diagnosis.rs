@@ -153,8 +153,11 @@ fn add_causes<'a>(
         && status.instances.iter().any(|entry| entry.version != 0 && entry.version != status.defined.version)
     {
         diagnosis.advice.push(format!("quorate service rollback {name}"));
-    } else if status.instances.iter().any(|entry| entry.state() == InstanceState::Failed) {
-        diagnosis.advice.push(format!("quorate service restart {name}"));
+    } else if let Some(failed) = status.instances.iter().find(|entry| entry.state() == InstanceState::Failed) {
+        // A restart of all replicas would also move their role.
+        let has_primary = !status.promoted_nodes().is_empty();
+        let node = if has_primary { format!(" --node {}", failed.node_name) } else { String::new() };
+        diagnosis.advice.push(format!("quorate service restart {name}{node}"));
     }
     if status.unplaced.is_empty() && status.instances.is_empty() {
         diagnosis.causes.push(if recovery.revision < status.defined.version {

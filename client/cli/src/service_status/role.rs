@@ -66,6 +66,8 @@ pub struct RoleStatus<'a> {
     unfenced: Vec<&'a v1::NodeFencing>,
     /// Number of instances that should be promoted.
     wanted: usize,
+    /// `min_ready` of the definition; 0 if it has none.
+    min_ready: usize,
     /// `min_ready` of a single role with a score command.
     needed_scores: Option<usize>,
     is_manual: bool,
@@ -100,6 +102,7 @@ impl<'a> RoleStatus<'a> {
             unplaced: recovery.unplaced.iter().filter(|entry| entry.service == name).collect(),
             unfenced: recovery.fencing.iter().filter(may_have_role).collect(),
             wanted,
+            min_ready: service.promoted.as_ref()?.min_ready as usize,
             needed_scores: with_score.map(|promoted| promoted.min_ready.max(1) as usize),
             is_manual: service.failover() == v1::Failover::Manual,
         })
@@ -144,6 +147,24 @@ impl<'a> RoleStatus<'a> {
             || self.instances.iter().any(|entry| entry.wanted && is_failing(entry) || self.lacks_replica(entry))
     }
 
+    /// Describes a promotion that has failed, also during its next attempt; none once enough instances are promoted.
+    pub fn failed_promotion(&self) -> Option<String> {
+        let failures = self.instances.iter().filter(|entry| entry.tries > 0 && entry.state() != InstanceState::Ready);
+        let entry = failures.max_by_key(|entry| (is_failing(entry), entry.tries)).filter(|_| !self.is_complete())?;
+        Some(format!("{} on {} {}", self.service, entry.node_name, describe_activity(entry)))
+    }
+
+    /// Returns the node with the best score among those that have not tried the role.
+    fn best_untried_node(&self) -> Option<&'a str> {
+        let is_untried = |replica: &&v1::Replica| {
+            replica.score >= Some(0)
+                && !self.maintained_nodes.contains(&replica.node_name.as_str())
+                && self.instances.iter().all(|entry| entry.node_name != replica.node_name)
+        };
+        let replicas = self.replicas.iter().map(|(replica, _)| *replica);
+        replicas.filter(is_untried).max_by_key(|replica| replica.score).map(|replica| replica.node_name.as_str())
+    }
+
     /// Returns the reason of a missing score in parentheses, preferably that of a holder; empty if none is known.
     fn score_note(&self) -> String {
         let holders = self.promoted_nodes();
@@ -163,6 +184,16 @@ impl<'a> RoleStatus<'a> {
         let nodes = Vec::from_iter(stalled.map(|(replica, _)| replica.node_name.as_str())).join(", ");
         (!nodes.is_empty()).then(|| {
             format!("{} does not replicate to {nodes}: the score there stands still below the primary's", self.service)
+        })
+    }
+
+    /// Describes a promoted role that would stay vacant after a restart of its replica.
+    pub fn restart_obstacle(&self) -> Option<String> {
+        let (service, needed, running) = (self.service, self.min_ready, self.replicas.len());
+        (running < needed && !self.promoted_nodes().is_empty()).then(|| {
+            format!(
+                "{service} would have no primary after a restart: promoted.min_ready needs {needed} instances, but the cluster has {running}"
+            )
         })
     }
 
@@ -239,6 +270,10 @@ impl<'a> RoleStatus<'a> {
                 }
                 _ => {}
             }
+        }
+        let keeps_failing = self.instances.iter().any(|entry| entry.wanted && entry.tries > 1);
+        if let Some(node) = self.best_untried_node().filter(|_| keeps_failing && self.promoted_nodes().is_empty()) {
+            diagnosis.advice.push(format!("quorate service switchover {service} --to {node} --force --dry-run"));
         }
         for node in self.unfenced.iter().filter(|_| !self.is_manual) {
             let text = format!("{service} may still be promoted on {}, which is lost: {}", node.node_name, node.reason);
