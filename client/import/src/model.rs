@@ -107,8 +107,8 @@ pub struct Service {
     pub promotion_scores: BTreeMap<usize, i64>,
     pub preferred: Vec<usize>,
     pub only_preferred: bool,
-    /// Whether the list of allowed nodes is empty or too long.
-    pub has_invalid_nodes: bool,
+    /// Whether the list of allowed nodes is too long.
+    pub has_too_many_nodes: bool,
     pub failback: bool,
     /// The reason why the service is commented out.
     pub inactive: Option<String>,

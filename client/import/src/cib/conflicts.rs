@@ -25,8 +25,8 @@ impl Converter<'_> {
         for (index, service) in
             self.cluster.services.iter().enumerate().filter(|(_, service)| service.inactive.is_none())
         {
-            if service.has_invalid_nodes {
-                conflicts.insert(index, "it and the services that run with it allow no common node, or more than 64");
+            if service.has_too_many_nodes {
+                conflicts.insert(index, "its location constraints need a list of more than 64 nodes");
             }
             if let Kind::Systemd(unit) = &service.kind
                 && let Some(other) = units.insert(unit, index)

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use super::constraints::{Converted, is_promoted};
-use super::values::{add_scores, score};
+use super::values::{INFINITY, add_scores, score};
 use super::{Converter, Resource};
 use crate::model::{Count, MAX_LIST_LEN, Node, Target, ranking};
 use crate::tree::Element;
 
-const RUNTIME_RULE: &str = "a rule can use only the names and the permanent attributes of nodes";
+const RUNTIME_RULE: &str =
+    "a rule can compare only the names and the permanent attributes of nodes, as texts, whole numbers or versions";
 
 impl Converter<'_> {
     pub(super) fn read_location(&mut self, element: &Element) -> Converted {
@@ -62,7 +63,7 @@ impl Converter<'_> {
     ) -> Converted {
         let is_ban = scores.iter().any(|(_, score)| *score < 0);
         for (resource, is_own_role) in subjects {
-            for &index in &resource.services {
+            for (position, &index) in resource.services.iter().enumerate() {
                 let is_role = self.target(index, is_role || *is_own_role)?.is_role;
                 if is_role && is_ban {
                     return Err("a node cannot be barred from the promoted role");
@@ -82,8 +83,14 @@ impl Converter<'_> {
                     );
                     add_all(&mut self.cluster.services[root.service].promotion_scores, scores);
                 }
+                // Only the first member of a group gets a finite negative score, which its own scores can outweigh.
                 let service = &mut self.cluster.services[index];
-                add_all(if is_role { &mut service.promotion_scores } else { &mut service.scores }, scores);
+                let follows = position > 0 && service.with == Some(Target::service(resource.services[position - 1]));
+                let own = |&(node, score): &(usize, i64)| {
+                    (node, if follows && score > -INFINITY { score.max(0) } else { score })
+                };
+                let scores: Vec<_> = scores.iter().map(own).collect();
+                add_all(if is_role { &mut service.promotion_scores } else { &mut service.scores }, &scores);
             }
         }
         Ok(())
@@ -133,6 +140,7 @@ impl Converter<'_> {
                 (Some(value), None | Some("integer" | "number"), _) => {
                     value.parse::<i64>().ok()?.cmp(&wanted.parse().ok()?)
                 }
+                (Some(value), Some("version"), _) => version(value)?.cmp(&version(wanted)?),
                 _ => return None,
             };
             let results = [
@@ -151,17 +159,23 @@ impl Converter<'_> {
 
     /// Turns the scores of each service into its placement.
     pub(super) fn place_services(&mut self) {
-        // The first service of a group chooses the node, so it gets the preferences and the bans of all.
+        // The first service of a group chooses the node, so it gets the preferences of all. The ban of a later one only
+        // cancels a preference: placement then avoids that node, but uses it if no other is left.
         let mut totals: Vec<BTreeMap<usize, i64>> =
             self.cluster.services.iter().map(|service| service.scores.clone()).collect();
         let mut stickiness = vec![0; totals.len()];
+        let mut avoided = Vec::new();
         for (index, service) in self.cluster.services.iter().enumerate() {
             let root = self.root(index);
             stickiness[root.service] = add_scores(stickiness[root.service], service.stickiness.unwrap_or(0).max(0));
             for (node, score) in service.scores.iter().filter(|_| !root.is_role && root.service != index) {
                 let total = totals[root.service].entry(*node).or_default();
-                *total = if (*total).min(*score) < 0 { -1 } else { (*total).max(*score) };
+                *total = if *total < 0 { *total } else { (*total).max(*score) };
+                avoided.extend((*score < 0).then_some((root.service, *node)));
             }
+        }
+        for (root, node) in avoided {
+            totals[root].entry(node).and_modify(|total| *total = (*total).min(0));
         }
         let (nodes, is_opt_in) = (self.cluster.nodes.len(), self.properties.is_opt_in);
         for ((service, totals), stickiness) in self.cluster.services.iter_mut().zip(totals).zip(stickiness) {
@@ -176,10 +190,8 @@ impl Converter<'_> {
                 service.count == Count::Single && service.with.is_none() && best > add_scores(second, stickiness);
             if service.only_preferred {
                 preferred.extend(allowed.iter().filter(|node| totals.get(node).is_none_or(|score| *score == 0)));
-                let has_own_node =
-                    (0..nodes).any(|node| service.scores.get(&node).map_or(!is_opt_in, |score| *score >= 0));
-                service.has_invalid_nodes = preferred.is_empty() || preferred.len() > MAX_LIST_LEN;
-                if !has_own_node {
+                service.has_too_many_nodes = preferred.len() > MAX_LIST_LEN;
+                if preferred.is_empty() {
                     service.deactivate("its location constraints allow no node");
                 }
             } else if service.count == Count::EveryMember {
@@ -200,6 +212,13 @@ fn add_all(totals: &mut BTreeMap<usize, i64>, scores: &[(usize, i64)]) {
         let total = totals.entry(*node).or_default();
         *total = add_scores(*total, *score);
     }
+}
+
+/// Parses a version such as `1.10`. Zeros at its end make no difference.
+fn version(text: &str) -> Option<Vec<u64>> {
+    let mut parts: Vec<u64> = text.split('.').map(|part| part.parse().ok()).collect::<Option<_>>()?;
+    parts.truncate(parts.iter().rposition(|part| *part != 0).map_or(0, |last| last + 1));
+    Some(parts)
 }
 
 fn attribute<'n>(node: &'n Node, name: &str) -> Option<&'n str> {

@@ -77,12 +77,12 @@ impl Converter<'_> {
         }
     }
 
-    /// Returns whether a resource consists of addresses that require the role of another one.
+    /// Returns whether a resource has an address, and requires the role of another one.
     fn is_address_of_role(&self, addresses: &Resource, replicas: &Resource) -> bool {
         let (services, role) = (&self.cluster.services, Target { service: replicas.services[0], is_role: true });
         let first = &services[addresses.services[0]];
         (first.with == Some(role) || first.requires.contains(&role))
-            && addresses.services.iter().all(|index| services[*index].agent_type().starts_with("IPaddr"))
+            && addresses.services.iter().any(|index| services[*index].agent_type().starts_with("IPaddr"))
     }
 
     fn start_after(&mut self, later: &Resource, earlier: &Resource, is_role: bool, order: Order) -> Converted {

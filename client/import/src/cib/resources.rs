@@ -86,8 +86,9 @@ impl<'a> Converter<'a> {
     fn read_container(&mut self, element: &'a Element, parent: &Scope<'a>) -> Resource {
         let mut scope = self.scope(element, parent);
         element.attribute("description").into_iter().for_each(|text| text.change("only services have a description"));
-        // A member's own value does not undo the stop of the whole.
-        let is_stopped = scope.meta.get("target-role").and_then(role) == Some(Role::Stopped);
+        let is_stop =
+            |(name, value, _): &(&str, &str, &Element)| *name == "target-role" && role(value) == Some(Role::Stopped);
+        let stop = scope.meta.iter().find(is_stop).filter(|_| !parent.meta.iter().any(|pair| is_stop(&pair)));
         let (resource, mut fault) = if element.tag == "group" {
             self.read_group(element, &mut scope)
         } else {
@@ -102,7 +103,13 @@ impl<'a> Converter<'a> {
         };
         fault = fault.or((!element.is_head_accepted()).then(|| refused(element)));
         fault = fault.or(element.children.iter().find(|child| !child.is_accepted() && !is_member(child)).map(refused));
-        fault = fault.or(is_stopped.then(|| "its group or clone has target-role Stopped".to_owned()));
+        // Pacemaker runs such a member, although whoever has stopped the whole may not know that.
+        if let Some((.., pair)) = stop
+            && resource.services.iter().any(|index| self.cluster.services[*index].inactive.is_none())
+        {
+            pair.refuse("a member has a target-role that lets it run: give both the same one");
+            fault = fault.or(Some(refused(pair)));
+        }
         if let Some(reason) = fault {
             resource.services.iter().for_each(|index| self.cluster.services[*index].deactivate(&reason));
         }

@@ -111,9 +111,44 @@ fn case_of_a_node_name_is_ignored() {
 }
 
 #[test]
-fn group_without_a_common_node_is_refused() {
-    let bans = [("a", "n1"), ("a", "n2"), ("b", "n3")].map(|(id, node)| location(id, node, "-INFINITY")).concat();
-    assert_eq!(refusals(&constrained(&(bans + &with("a", "b")))), ["primitive[b]"]);
+fn ban_of_a_follower_only_cancels_a_preference_of_its_partner() {
+    let scores = location("a", "n1", "-INFINITY") + &location("b", "n1", "50");
+    let import = constrained(&(scores + &with("a", "b")));
+    assert_eq!([key(&import, "a.placement.preferred"), key(&import, "b.placement")], [r#"["n2", "n3"]"#, ""]);
+}
+
+#[test]
+fn score_of_the_first_member_outweighs_that_of_its_group() {
+    let resources = format!("<group id='g'>{}{}</group>", primitive("a", ""), primitive("b", ""));
+    let scores = location("g", "n1", "-10") + &location("a", "n1", "20");
+    let import = cluster(&resources, &format!("<constraints>{scores}</constraints>"));
+    assert_eq!([key(&import, "a.placement.preferred"), key(&import, "b.placement.only_preferred")], [r#"["n1"]"#, ""]);
+}
+
+#[test]
+fn rule_compares_versions() {
+    let node = |(id, version)| {
+        format!("<node id='{id}' uname='n{id}'>{}</node>", set("instance_attributes", &format!("v={version}")))
+    };
+    let nodes = [(1, "1.9"), (2, "1.10"), (3, "1.11")].map(node).concat();
+    let rule =
+        "<rule score='-INFINITY'><expression attribute='v' operation='lt' value='1.10.0' type='version'/></rule>";
+    let import = from_cib(format!(
+        "<cib><configuration><nodes>{nodes}</nodes><resources>{}</resources>
+        <constraints><rsc_location rsc='a'>{rule}</rsc_location></constraints></configuration></cib>",
+        primitive("a", "")
+    ));
+    assert_eq!(key(&import.unwrap(), "a.placement.preferred"), r#"["n2", "n3"]"#);
+}
+
+#[test]
+fn group_with_an_address_may_stop_after_the_demotion() {
+    let address = primitive("a", "").replace("Dummy", "IPaddr2");
+    let resources =
+        format!("<group id='g'>{address}{}</group><master id='m'>{}</master>", primitive("b", ""), primitive("p", ""));
+    let constraints = "<constraints><rsc_colocation rsc='g' with-rsc='m' with-rsc-role='Master' score='INFINITY'/>
+        <rsc_order first='m' first-action='demote' then='g' then-action='stop' symmetrical='false'/></constraints>";
+    assert_eq!(refusals(&cluster(&resources, constraints)), [""; 0]);
 }
 
 #[test]

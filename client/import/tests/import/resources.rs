@@ -113,3 +113,15 @@ fn role_without_notifications_is_reported() {
     let clone = format!("<master id='c'>{}{}</master>", set("meta_attributes", "notify=false"), primitive("a", ""));
     assert!(text(&cluster(&clone, ""), "report.txt").contains("always notified"));
 }
+
+#[test]
+fn started_member_overrides_a_default_and_conflicts_with_its_stopped_group() {
+    let [started, stopped] = ["Started", "Stopped"].map(|role| set("meta_attributes", &format!("target-role={role}")));
+    let group = |own: &str, member: &str| format!("<group id='g'>{own}{}</group>", primitive("a", member));
+    let import = cluster(&group("", &started), &format!("<rsc_defaults>{stopped}</rsc_defaults>"));
+    assert_eq!(inactive(&import), [""; 0]);
+    for (member, count) in [(started.as_str(), 1), ("", 0)] {
+        let import = cluster(&group(&stopped, member), "");
+        assert_eq!((refusals(&import).len(), inactive(&import)), (count, vec!["a"]));
+    }
+}
