@@ -74,6 +74,9 @@ database_test_mariadb_refuses_filters_and_tables_without_transactions() {
   echo binlog_do_db=test >>"$R/n3.disk/etc/mysql/my.cnf"
   on n3 pkill mariadbd
   await says 'remove the filter.* binlog_do_db' q -o json recovery
+  mariadb n1 "set sql_log_bin = 0; alter user root@localhost identified by 'new'"
+  await says 'Access denied' q -o json recovery
+  on n1 "$R/mariadb-role" health
 }
 
 database_test_mariadb_with_gtids_skips_no_write() {

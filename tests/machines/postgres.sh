@@ -207,6 +207,22 @@ slow_test_postgres_is_not_promoted_while_its_replicas_confirm_for_a_primary_with
   await says '^1$' sql "$(promoted_node)" 'table t'
 }
 
+slow_test_postgres_of_another_database_is_not_ready_and_has_no_score() {
+  local node folder
+  load_example quorate
+  prepare_machines
+  set_up
+  await says system-pg q attribute list
+  node=$(others "$(promoted_node)" | head -n 1) folder=$R/$node.disk$DATA
+  q service stop pg --wait=90s
+  mv "$folder"{,.old}
+  as_postgres "$BIN/initdb" --no-sync --no-locale -A trust "$folder"
+  cp "$folder".old/{postgresql,pg_hba}.conf "$folder"
+  q service start pg
+  await says 'no copy of the database' q -o json recovery
+  await says 'has another database' q history
+}
+
 slow_test_postgres_does_not_switch_over_during_a_rewind() {
   export AWAIT_SECONDS=180
   load_example quorate

@@ -340,7 +340,8 @@ database_test_redis_script_stamps_only_its_primary() {
   own_folder /var/lib/redis redis
   power n1 on
   on n1 redis-server --daemonize yes --dir /var/lib/redis
-  await says '^0$' role score
+  await on n1 redis-cli -e ping
+  exits 1 'needs appendonly yes' role score
   on n1 redis-cli -n 3 set existing data
   on n1 redis-cli shutdown save
   role start &
@@ -464,6 +465,9 @@ database_test_redis_script_gives_no_score_without_its_time() {
   exits 1 'cannot write the key' role score
   on n1 redis-cli config set min-replicas-to-write 0
   (($(role score) > 1 << 31))
+  on n1 redis-cli config set appendonly no
+  await role score
+  says '^yes$' on n1 redis-cli config get appendonly
 }
 
 test_rollback_of_a_broken_definition_keeps_the_primary() {
