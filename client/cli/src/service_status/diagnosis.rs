@@ -38,8 +38,8 @@ pub struct Diagnosis {
 pub fn diagnose(name: &str, services: &[v1::DefinedService], recovery: &v1::Recovery) -> Option<Diagnosis> {
     let defined = services.iter().find(|service| name_of(service) == name)?;
     let status = ServiceStatus::new(defined, recovery);
-    // A restart that has halted at a handover leaves all instances ready.
-    let halt = status.rollout.filter(|rollout| rollout.halted && status.role.is_some() && status.is_running());
+    // A restart that has halted at a handover leaves all instances ready, also those that the replicas require.
+    let halt = status.rollout.filter(|rollout| rollout.halted && status.is_running());
     let is_running = status.is_running() && halt.is_none();
     let mut diagnosis = Diagnosis { is_running, causes: Vec::new(), advice: Vec::new() };
     if !diagnosis.is_running {
@@ -272,6 +272,16 @@ mod tests {
         let web = defined("web", 3);
         let status = ServiceStatus::new(&web, &both);
         assert_eq!((status.ready, status.wanted, status.nodes()), (2, 3, vec!["n1"]));
+    }
+
+    #[test]
+    fn halted_restart_of_ready_instances_is_a_cause() {
+        let mut current = recovery(vec![instance("web", 0, InstanceState::Ready)]);
+        let (service, queued_nodes) = ("web".to_owned(), vec!["n1".to_owned()]);
+        current.rollouts.push(v1::Rollout { service, queued_nodes, halted: true });
+        let (state, runs, causes) = diagnose_web(&[defined("web", 1)], &current);
+        assert_eq!((state, runs), ("degraded", false));
+        assert_eq!(causes[0], "the rolling change of web has halted; it runs unchanged on n1");
     }
 
     #[test]
