@@ -213,6 +213,7 @@ slow_test_postgres_of_another_database_is_not_ready_and_has_no_score() {
   prepare_machines
   set_up
   await says system-pg q attribute list
+  sql "$(promoted_node)" 'alter role postgres set standard_conforming_strings = off'
   node=$(others "$(promoted_node)" | head -n 1) folder=$R/$node.disk$DATA
   q service stop pg --wait=90s
   mv "$folder"{,.old}
@@ -221,6 +222,8 @@ slow_test_postgres_of_another_database_is_not_ready_and_has_no_score() {
   q service start pg
   await says 'no copy of the database' q -o json recovery
   await says 'has another database' q history
+  await says '^1$' sql "$(promoted_node)" "select count(*) from pg_stat_replication where state = 'streaming'"
+  not says 'exited with 1' q history
 }
 
 slow_test_postgres_does_not_switch_over_during_a_rewind() {

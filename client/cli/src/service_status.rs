@@ -75,10 +75,17 @@ impl<'a> ServiceStatus<'a> {
         let must_stop = |instance: &&&v1::ServiceInstance| {
             instance.state() == InstanceState::Ready && (!instance.wanted || instance.version != defined.version)
         };
+        let role = role_name(name);
+        let demotions = recovery
+            .instances
+            .iter()
+            .filter(|entry| entry.service == role && (!entry.wanted || entry.state() == InstanceState::Stopping));
         let may_delay = |stuck: &&v1::ServiceInstance| {
             instances
                 .iter()
                 .filter(must_stop)
+                .copied()
+                .chain(demotions.clone())
                 .any(|instance| instance.node_name == stuck.node_name && instance.level < stuck.level)
         };
         let mut status = Self {

@@ -20,6 +20,9 @@ const TUNING: &str = "version config_version transport netmtu token_retransmit t
 pub fn convert(root: &Element, cluster: &mut Cluster) {
     root.take("the file");
     nodes(root, cluster);
+    if cluster.nodes.is_empty() {
+        root.refuse("it lists no usable node: check that the file is whole, and has a nodelist");
+    }
     for section in &root.children {
         match section.tag.as_str() {
             "totem" => totem(section, cluster),

@@ -172,7 +172,11 @@ pub async fn drain(mut app: App, args: DrainArgs) -> Result<(), Failure> {
     };
     let ready_before = ready_services(&before);
     let response = app.client.drain_node(&args.node, &args.reason).await?;
-    warn_about_last_copies(&mut app, &before, std::slice::from_ref(&args.node));
+    if before.replicas.iter().any(|replica| replica.node_name == args.node) {
+        // Another node may have been drained meanwhile.
+        let others = app.client.services().await.unwrap_or_default().drained.into_iter().map(|node| node.node_name);
+        warn_about_last_copies(&mut app, &before, &Vec::from_iter(others.chain([args.node.clone()])));
+    }
     let goal = RecoveryGoal::after(response.revision, ServiceSet::Empty).drained(&args.node).restarted(&ready_before);
     let recovery = await_recovery(&app, args.follow, goal).await?;
     let name = escape(&args.node);

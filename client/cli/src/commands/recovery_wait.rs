@@ -98,7 +98,10 @@ async fn await_goal(
         None => waiting.await.map(Some),
         Some(limit) => match timeout(limit, waiting).await {
             Ok(result) => result.map(Some),
-            Err(_) => Err(Failure::NotRecovered(timeout_message(limit, &goal, last.as_ref()))),
+            Err(_) => Err(Failure::NotRecovered(match unreachable_agents(app).await {
+                Some(cause) => format!("not recovered within {}: {cause}", short_duration(limit)),
+                None => timeout_message(limit, &goal, last.as_ref()),
+            })),
         },
     }
 }
@@ -135,6 +138,11 @@ async fn watch(app: &App, goal: &RecoveryGoal<'_>, last: &mut Option<v1::Recover
                     return Ok(last.take().unwrap_or_default());
                 }
                 stable_at = Some(Instant::now() + STABLE_TIME);
+                continue;
+            }
+            (Err(_), None) if let Some(cause) = unreachable_agents(app).await => {
+                print_progress(app, &cause);
+                remind_at = Instant::now() + REMINDER_INTERVAL;
                 continue;
             }
             (Err(_), None) => {
@@ -196,6 +204,12 @@ async fn watch(app: &App, goal: &RecoveryGoal<'_>, last: &mut Option<v1::Recover
         }
     }
     Err(Failure::NotRecovered("the agents ended the watch of recovery".to_owned()))
+}
+
+/// Describes the endpoints if none can be reached. A watch then connects again without a message, so its last state is old.
+async fn unreachable_agents(app: &App) -> Option<String> {
+    let error = app.client.view().await.err().filter(|error| matches!(error, quorate::Error::Unavailable { .. }))?;
+    Some(escape(&format!("the state of recovery is unknown, since no agent answers: {error}")))
 }
 
 /// Returns the nodes that services wait for, and that are in the view again. Recovery includes them with the next grant.

@@ -9,7 +9,7 @@ use crate::model::{Count, MAX_LIST_LEN, Node, Target, ranking};
 use crate::tree::Element;
 
 const RUNTIME_RULE: &str =
-    "a rule can compare only the names and the permanent attributes of nodes, as texts, whole numbers or versions";
+    "a rule can compare only the names and the fixed attributes of nodes, as texts, whole numbers or versions";
 
 impl Converter<'_> {
     pub(super) fn read_location(&mut self, element: &Element) -> Converted {
@@ -127,7 +127,10 @@ impl Converter<'_> {
         let (wanted, kind) = (expression.read("value").unwrap_or_default(), expression.read("type"));
         // An attribute that no node has in the configuration is set at run time, such as by ping.
         let is_known = self.cluster.nodes.iter().any(|node| attribute(node, name).is_some());
-        if !is_known || expression.read("value-source").is_some_and(|source| source != "literal") {
+        if !is_known
+            || self.is_set_by_agent(name)
+            || expression.read("value-source").is_some_and(|source| source != "literal")
+        {
             return None;
         }
         let matches = |node| {
@@ -155,6 +158,18 @@ impl Converter<'_> {
         };
         expression.change("evaluated once, for the present nodes");
         self.cluster.nodes.iter().map(matches).collect()
+    }
+
+    /// Returns whether an attribute is one that resource agents store permanently, and change at each failover.
+    fn is_set_by_agent(&self, name: &str) -> bool {
+        let has_role = |id: &str| {
+            let services = self.resources.get(id).map_or(&[][..], |resource| &resource.services);
+            services.first().is_some_and(|index| self.cluster.services[*index].promoted.is_some())
+        };
+        name.starts_with("master-")
+            || name.starts_with("hana_")
+            || name.ends_with("-data-status")
+            || name.match_indices(['-', '_']).take(MAX_LIST_LEN).any(|(end, _)| has_role(&name[..end]))
     }
 
     /// Turns the scores of each service into its placement.

@@ -156,3 +156,18 @@ fn preference_of_a_follower_goes_to_its_role() {
     let colocation = "<rsc_colocation rsc='a' with-rsc='m' with-rsc-role='Master' score='INFINITY'/>";
     assert_eq!(key(&constrained(&(location("a", "n3", "50") + colocation)), "p.promoted.preferred"), r#"["n3"]"#);
 }
+
+#[test]
+fn rule_on_an_attribute_of_a_resource_agent_is_refused() {
+    for (name, count) in [("master-p", 1), ("pgsql-data-status", 1), ("p_state", 1), ("rack-row", 0)] {
+        let import = from_cib(format!(
+            "<cib><configuration><nodes><node id='1' uname='n1'>{}</node></nodes>
+            <resources>{}<master id='m'>{}</master></resources><constraints><rsc_location rsc='a'><rule score='5'>
+            <expression attribute='{name}' operation='eq' value='1'/></rule></rsc_location></constraints></configuration></cib>",
+            set("instance_attributes", &format!("{name}=1")),
+            primitive("a", ""),
+            primitive("p", "")
+        ));
+        assert_eq!(refusals(&import.unwrap()).len(), count, "{name}");
+    }
+}

@@ -84,3 +84,10 @@ fn error_does_not_quote_a_password() {
     let error = from_cib(CIB.replace("sesame", "&sesame;")).err().unwrap().to_string();
     assert!(error.contains("write & as") && !error.contains("sesame"), "{error}");
 }
+
+#[test]
+fn corosync_without_a_node_is_refused() {
+    let import = from_corosync("totem {\nversion: 2\n}\n").unwrap();
+    assert_eq!(refusals(&import).len(), 1);
+    assert!(text(&import, "report.txt").contains("lists no usable node"));
+}
