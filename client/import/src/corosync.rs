@@ -20,9 +20,6 @@ const TUNING: &str = "version config_version transport netmtu token_retransmit t
 pub fn convert(root: &Element, cluster: &mut Cluster) {
     root.take("the file");
     nodes(root, cluster);
-    if cluster.nodes.is_empty() {
-        root.refuse("it lists no usable node: check that the file is whole, and has a nodelist");
-    }
     for section in &root.children {
         match section.tag.as_str() {
             "totem" => totem(section, cluster),
@@ -38,6 +35,10 @@ pub fn convert(root: &Element, cluster: &mut Cluster) {
             "resources" => section.refuse("Quorate does not watch load or memory; a watchdog is a fence device"),
             _ => {}
         }
+    }
+    // The file itself has no line in the report.
+    if let Some(first) = root.children.first().filter(|_| cluster.nodes.is_empty() && root.is_all_accepted()) {
+        first.refuse("the file lists no usable node: check that it is whole, and has a nodelist");
     }
 }
 
