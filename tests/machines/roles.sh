@@ -711,14 +711,14 @@ test_failing_replica_is_explained_and_the_last_primary_is_not_restarted() {
 test_follower_that_fails_to_stop_and_a_lost_agent_are_named() {
   start_cluster
   apply <<<"[services.db]
-    command = ['sleep', 'infinity']
+    command = ['sleep', '9999']
     placement.instances = 3
     promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'], preferred = ['n1'] }
     [services.vip]
     ocf.agent = 'lab:Resource'
     placement.with = 'db:promoted'"
   on n1 touch /run/busy
-  on n1 pkill -KILL -xf 'sleep infinity'
+  on n1 pkill -KILL -xf 'sleep 9999'
   await says 'vip/0 fails to stop on n1' q service why db
 
   quorate --endpoint "unix:$R/n3/api.sock" service start db --wait &>"$R/wait" &
