@@ -698,12 +698,12 @@ test_failing_replica_is_explained_and_the_last_primary_is_not_restarted() {
   q service restart db --node n3
   await says 'What helps: quorate service restart db --node n3' q service why db
   says 'no disk' q service why db
-  database 2 | not says 'no primary' q service apply - --dry-run
+  database 2 | not says 'starts nowhere' q service apply - --dry-run
 
   q drain n3 --reason test
   q drain n2 --reason test
   REPLICAS=1 await promoted_on db n1
-  database 2 | says 'would have no primary' q service apply - --dry-run
+  database 2 | says 'starts nowhere while promoted.min_ready needs 2' q service apply - --dry-run
   exits 5 'would have no primary' q service restart db
   exits 5 'would have no primary' q service restart db --node n1
 }
@@ -725,4 +725,30 @@ test_follower_that_fails_to_stop_and_a_lost_agent_are_named() {
   await test -s "$R/wait"
   signal_agent n3 KILL
   await grep 'no agent answers' "$R/wait"
+}
+
+test_replica_that_has_missed_writes_waits_for_the_lost_primary() {
+  echo 1 | tee "$R"/n{1,2}.data
+  start_cluster
+  apply <<<"[services.db]
+    command = ['sleep', '9999']
+    placement = { instances = 2, preferred = ['n1', 'n2'] }
+    promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'cat $R/\$QUORATE_NODE.data'], preferred = ['n2'] }"
+  q drain n1 --reason test
+  echo 2 >"$R/n2.data"
+  await says 'scores: n2 2$' q service why db
+  q undrain n1
+  await says 'cannot fail over until n1 has caught up' q status
+  lose n2
+  await says 'may lack data of the one on n2' q service why db
+  exits 5 'may lack data' q service switchover db
+  exits 0 'will be lost' q service switchover db --force --dry-run
+
+  cable n2 up
+  power n2 on
+  REPLICAS=2 await promoted_on db n2
+  echo 2 >"$R/n1.data"
+  await says 'n1 n2' q attribute list quorate-in-sync-db
+  lose n2
+  REPLICAS=1 await promoted_on db n1
 }

@@ -47,9 +47,6 @@ pub enum Failure {
     /// Quorum would end, and only `--yes` was given.
     #[error("{0} Nothing was done: add nodes first, or add --end-quorum")]
     EndsQuorum(String),
-    /// A restart would leave a role vacant.
-    #[error("{0}. Nothing was restarted: bring a replica back first, or stop and start the service")]
-    EndsRole(String),
     /// An import has refused a part of its input; its files were written.
     #[error("the import is incomplete: read {}", .0.display())]
     ImportIncomplete(std::path::PathBuf),
@@ -185,7 +182,7 @@ impl Failure {
             Self::Call(error) | Self::PlanOutdated(error) | Self::Partial { error, .. } => call_exit_code(error),
             Self::Usage(_) => 2,
             Self::NotFound(_) => 4,
-            Self::EndsQuorum(_) | Self::EndsRole(_) | Self::UpgradeBlocked(_) | Self::ImportIncomplete(_) => 5,
+            Self::EndsQuorum(_) | Self::UpgradeBlocked(_) | Self::ImportIncomplete(_) => 5,
             Self::LeaveUnconfirmed(_) | Self::NotRecovered(_) => 6,
             Self::NoQuorum => 7,
             Self::NotGranted(_) | Self::NameHeld(_) => 8,

@@ -8718,6 +8718,10 @@ pub struct Replica {
     /// True if the score command has printed the same number for 20 s after the score of the promoted instance has risen above it.
     #[prost(bool, tag = "5")]
     pub stalled: bool,
+    /// True if the instance has ended or stalled beside a promoted one, and has yet to catch up. A failover needs an instance
+    /// that is in sync. Always false without a score command.
+    #[prost(bool, tag = "6")]
+    pub out_of_sync: bool,
 }
 /// A rolling change.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -16855,7 +16859,8 @@ pub mod role_service_client {
             self.inner.unary(req, path, codec).await
         }
         /// Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry. Needs the
-        /// feature `roles`. Only the cluster writes names that begin with `quorate-nodes-` or `quorate-primary-`.
+        /// feature `roles`. Only the cluster writes names that begin with `quorate-nodes-`, `quorate-primary-` or
+        /// `quorate-in-sync-`.
         ///
         /// Errors: BAD_REQUEST, NODE_NOT_FOUND (with `until_reboot`, the node must be a member), LIMIT_REACHED (all attributes
         /// together have at most 1 MiB), QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
@@ -16923,7 +16928,8 @@ pub mod role_service_server {
             tonic::Status,
         >;
         /// Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry. Needs the
-        /// feature `roles`. Only the cluster writes names that begin with `quorate-nodes-` or `quorate-primary-`.
+        /// feature `roles`. Only the cluster writes names that begin with `quorate-nodes-`, `quorate-primary-` or
+        /// `quorate-in-sync-`.
         ///
         /// Errors: BAD_REQUEST, NODE_NOT_FOUND (with `until_reboot`, the node must be a member), LIMIT_REACHED (all attributes
         /// together have at most 1 MiB), QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.

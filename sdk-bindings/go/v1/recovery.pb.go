@@ -3891,7 +3891,10 @@ type Replica struct {
 	// Score of the instance; unset if it has none.
 	Score *int64 `protobuf:"zigzag64,4,opt,name=score,proto3,oneof" json:"score,omitempty"`
 	// True if the score command has printed the same number for 20 s after the score of the promoted instance has risen above it.
-	Stalled       bool `protobuf:"varint,5,opt,name=stalled,proto3" json:"stalled,omitempty"`
+	Stalled bool `protobuf:"varint,5,opt,name=stalled,proto3" json:"stalled,omitempty"`
+	// True if the instance has ended or stalled beside a promoted one, and has yet to catch up. A failover needs an instance
+	// that is in sync. Always false without a score command.
+	OutOfSync     bool `protobuf:"varint,6,opt,name=out_of_sync,json=outOfSync,proto3" json:"out_of_sync,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3957,6 +3960,13 @@ func (x *Replica) GetScore() int64 {
 func (x *Replica) GetStalled() bool {
 	if x != nil {
 		return x.Stalled
+	}
+	return false
+}
+
+func (x *Replica) GetOutOfSync() bool {
+	if x != nil {
+		return x.OutOfSync
 	}
 	return false
 }
@@ -6233,13 +6243,14 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\brollouts\x18\x10 \x03(\v2\x13.quorate.v1.RolloutR\brollouts\x12#\n" +
 	"\rshutting_down\x18\x11 \x01(\bR\fshuttingDown\x12>\n" +
 	"\ffailed_stops\x18\x12 \x03(\v2\x1b.quorate.v1.ServiceInstanceR\vfailedStops\x12/\n" +
-	"\breplicas\x18\x13 \x03(\v2\x13.quorate.v1.ReplicaR\breplicas\"\x9b\x01\n" +
+	"\breplicas\x18\x13 \x03(\v2\x13.quorate.v1.ReplicaR\breplicas\"\xbb\x01\n" +
 	"\aReplica\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1b\n" +
 	"\tnode_name\x18\x02 \x01(\tR\bnodeName\x12\x1a\n" +
 	"\bpromoted\x18\x03 \x01(\bR\bpromoted\x12\x19\n" +
 	"\x05score\x18\x04 \x01(\x12H\x00R\x05score\x88\x01\x01\x12\x18\n" +
-	"\astalled\x18\x05 \x01(\bR\astalledB\b\n" +
+	"\astalled\x18\x05 \x01(\bR\astalled\x12\x1e\n" +
+	"\vout_of_sync\x18\x06 \x01(\bR\toutOfSyncB\b\n" +
 	"\x06_score\"^\n" +
 	"\aRollout\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12!\n" +

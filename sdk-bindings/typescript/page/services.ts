@@ -194,8 +194,9 @@ export function waitText({ what, nodeName, reason }: v1.RecoveryWait): string {
 }
 
 /** The role and the score of an instance. */
-export function replicaText({ nodeName, promoted, score }: v1.Replica): string {
-  return `${nodeName}: ${promoted ? "promoted" : "unpromoted"}, ${score === undefined ? "no score" : `score ${score}`}`;
+export function replicaText({ nodeName, promoted, score, outOfSync }: v1.Replica): string {
+  const role = promoted ? "promoted" : outOfSync ? "out of sync" : "unpromoted";
+  return `${nodeName}: ${role}, ${score === undefined ? "no score" : `score ${score}`}`;
 }
 
 /** Why no node can run an instance. */

@@ -71,6 +71,9 @@ pub(crate) fn random(seed: u64, config: RunConfig, trace: bool) -> World {
             run.play_event();
         }
     }
+    if run.rules.has_score_command && run.count == 1 && run.world.check.violation().is_none() && run.rng.chance(0.4) {
+        run.lose_only_copy();
+    }
     run.world
 }
 
@@ -306,6 +309,26 @@ impl Run {
         self.world.heal();
         self.world.start_all();
         self.world.wait_for(MERGE_TIMEOUT, |world| world.all_agree() && world.all_have_quorum());
+    }
+
+    /// Lets the primary write alone, and brings the other replicas back in its absence. None may accept writes (P4).
+    fn lose_only_copy(&mut self) {
+        let [holder] = self.world.promoted_hosts()[..] else { return };
+        let others = Vec::from_iter((0..self.world.hosts.len()).filter(|host| *host != holder).map(name));
+        let drain =
+            |is_on: bool| others.iter().map(|node| Edit::Drain(node.clone(), is_on.then(String::new))).collect();
+        self.world.roles.is_calm = false;
+        self.world.edit_catalog(drain(true));
+        if self.world.wait_for(SECOND * 20, |world| world.replica_hosts() == [holder]) {
+            self.world.run_for(SECOND * 5);
+            Fault::PowerOff(holder).apply(&mut self.world);
+            self.world.run_for(SECOND * 8);
+            self.world.edit_catalog(drain(false));
+            if self.world.wait_for(SECOND * 15, |world| !world.promoted_hosts().is_empty()) {
+                return self.world.fail("P4", format!("a replica is promoted without the writes of n{holder}"));
+            }
+        }
+        self.heal();
     }
 
     /// Checks that no role changes while scores vary, and while an unpromoted replica promotes itself and restarts (P5).

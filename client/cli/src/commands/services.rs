@@ -21,7 +21,7 @@ use crate::formatting::{escape, escape_lines, plural};
 use crate::hints::{qualified, qualify};
 use crate::json::{self, Decision};
 use crate::output::Paint;
-use crate::service_status::{RoleStatus, ServiceStatus, Services, diagnose as explain, is_role, without_role};
+use crate::service_status::{ServiceStatus, Services, diagnose as explain, is_role, without_role};
 use crate::text::services::{self as text, Fields};
 
 pub async fn run(app: App, action: ServiceAction) -> Result<(), Failure> {
@@ -98,9 +98,7 @@ async fn plan_and_apply(
     options: &ApplyOptions,
 ) -> Result<(), Failure> {
     let dry_run = v1::ApplyServicesRequest { dry_run: true, ..request.clone() };
-    let mut plan = app.client.apply_services(dry_run).await.map_err(map_conflict)?;
-    let role_warnings = restart_obstacles(app, &plan, &request.services).await;
-    plan.warnings.extend(role_warnings.clone());
+    let plan = app.client.apply_services(dry_run).await.map_err(map_conflict)?;
     // If the definitions read here are newer than the plan, the agent refuses the plan.
     let has_change = plan.changes.iter().any(|entry| entry.kind() == ChangeKind::Changed);
     let existing = if has_change { app.client.services().await?.services } else { Vec::new() };
@@ -113,7 +111,6 @@ async fn plan_and_apply(
         let request = v1::ApplyServicesRequest { expected_revision: response.revision, ..request.clone() };
         let planned = std::mem::take(&mut response.changes);
         response = app.client.apply_services(request).await.map_err(map_conflict)?;
-        response.warnings.extend(role_warnings);
         if response.changes.is_empty() {
             // An earlier attempt applied the plan, but its response was lost.
             response.changes = planned;
@@ -132,38 +129,6 @@ async fn plan_and_apply(
         check_unchanged(app, &request.services).await?;
     }
     check_running(app, &up, &recovery).await
-}
-
-/// Describes the roles that would stay vacant after the restarts of a plan; none if recovery is unknown.
-async fn restart_obstacles(app: &App, plan: &v1::ApplyServicesResponse, services: &[v1::Service]) -> Vec<String> {
-    let restarts = |service: &&v1::Service| {
-        let is_restart = |change: &v1::ServiceChange| change.kind() == ChangeKind::Changed && !change.goes_on;
-        service.promoted.is_some()
-            && plan.changes.iter().any(|change| change.name == service.name && is_restart(change))
-    };
-    let restarted = Vec::from_iter(services.iter().filter(restarts));
-    if restarted.is_empty() {
-        return Vec::new();
-    }
-    let recovery = app.recovery().await.unwrap_or_default();
-    restarted.into_iter().filter_map(|service| RoleStatus::new(service, &recovery)?.restart_obstacle()).collect()
-}
-
-/// Refuses a restart that includes a primary which could not be promoted again.
-async fn check_role_returns(app: &App, name: &str, index: Option<u32>) -> Result<(), Failure> {
-    // The restart itself reports an agent that refuses or cannot answer.
-    let defined = app.client.services().await.unwrap_or_default().services;
-    let mut services = defined.into_iter().filter_map(|defined| defined.service);
-    let Some(service) = services.find(|service| service.name == name && service.promoted.is_some()) else {
-        return Ok(());
-    };
-    let recovery = app.recovery().await.unwrap_or_default();
-    let is_included = |node: &&str| {
-        let mut instances = recovery.instances.iter().filter(|entry| entry.service == name && entry.node_name == *node);
-        instances.any(|entry| index.is_none_or(|index| index == entry.instance))
-    };
-    let role = RoleStatus::new(&service, &recovery).filter(|role| role.promoted_nodes().iter().any(is_included));
-    role.and_then(|role| role.restart_obstacle()).map_or(Ok(()), |text| Err(Failure::EndsRole(text)))
 }
 
 /// Fails if another client has replaced one of the applied definitions.
@@ -349,10 +314,7 @@ async fn control(mut app: App, control: ControlAction<'_>, args: ServiceNamesArg
 async fn restart(app: &App, name: &str, node: Option<&str>) -> Result<v1::ControlServiceResponse, Failure> {
     let InstanceName { service, index } = name.parse().map_err(Failure::Usage)?;
     let index = match (index, node) {
-        (None, None) => {
-            check_role_returns(app, name, None).await?;
-            return Ok(app.client.restart_service(name).await?);
-        }
+        (None, None) => return Ok(app.client.restart_service(name).await?),
         (Some(index), _) => index,
         (None, Some(node)) => {
             let instances = app.recovery().await?.instances;
@@ -363,7 +325,6 @@ async fn restart(app: &App, name: &str, node: Option<&str>) -> Result<v1::Contro
             instance.ok_or_else(|| Failure::NotFound(format!("{service:?} has no instance on {node:?}")))?.instance
         }
     };
-    check_role_returns(app, &service, Some(index)).await?;
     Ok(app.client.restart_instance(&service, index, node.unwrap_or_default()).await?)
 }
 

@@ -40,7 +40,8 @@ pub fn down_services(endpoint: &str, defined: &[v1::DefinedService], recovery: &
             let text = role
                 .missing_successor("")
                 .or_else(|| role.failed_role_check())
-                .or_else(|| role.stalled_replication())?;
+                .or_else(|| role.stalled_replication())
+                .or_else(|| role.missing_in_sync_replica())?;
             Some(problem(ProblemKind::Service, escape(&text), entry.nodes(), &command, endpoint))
         });
     problems.extend(without_successor.take(MAX_LISTED));

@@ -16,6 +16,7 @@ objects! {
         promoted: bool,
         score: Option<i64>,
         stalled: bool,
+        out_of_sync: bool,
         /// The token of the role, while the instance is promoted.
         token: Option<Token> = role_token.map(Token::from),
     }

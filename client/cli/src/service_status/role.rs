@@ -66,8 +66,6 @@ pub struct RoleStatus<'a> {
     unfenced: Vec<&'a v1::NodeFencing>,
     /// Number of instances that should be promoted.
     wanted: usize,
-    /// `min_ready` of the definition; 0 if it has none.
-    min_ready: usize,
     /// `min_ready` of a single role with a score command.
     needed_scores: Option<usize>,
     is_manual: bool,
@@ -102,7 +100,6 @@ impl<'a> RoleStatus<'a> {
             unplaced: recovery.unplaced.iter().filter(|entry| entry.service == name).collect(),
             unfenced: recovery.fencing.iter().filter(may_have_role).collect(),
             wanted,
-            min_ready: service.promoted.as_ref()?.min_ready as usize,
             needed_scores: with_score.map(|promoted| promoted.min_ready.max(1) as usize),
             is_manual: service.failover() == v1::Failover::Manual,
         })
@@ -187,14 +184,12 @@ impl<'a> RoleStatus<'a> {
         })
     }
 
-    /// Describes a promoted role that would stay vacant after a restart of its replica.
-    pub fn restart_obstacle(&self) -> Option<String> {
-        let (service, needed, running) = (self.service, self.min_ready, self.replicas.len());
-        (running < needed && !self.promoted_nodes().is_empty()).then(|| {
-            format!(
-                "{service} would have no primary after a restart: promoted.min_ready needs {needed} instances, but the cluster has {running}"
-            )
-        })
+    /// Describes a role whose other replicas are all out of sync.
+    pub fn missing_in_sync_replica(&self) -> Option<String> {
+        let others = self.replicas.iter().map(|(replica, _)| replica).filter(|replica| !replica.promoted);
+        let nodes = Vec::from_iter(others.clone().map(|replica| replica.node_name.as_str())).join(" or ");
+        (self.holders().count() == 1 && !nodes.is_empty() && others.clone().all(|replica| replica.out_of_sync))
+            .then(|| format!("{} cannot fail over until {nodes} has caught up with its primary", self.service))
     }
 
     /// Describes a replica whose role cannot be checked.

@@ -18,7 +18,11 @@ pub fn replicas<'a>(
         table.add_row([
             paint.plain_cell(&replica.service),
             paint.plain_cell(&replica.node_name),
-            if replica.promoted { paint.cell("promoted", Tone::Good) } else { paint.plain_cell("unpromoted") },
+            match (replica.promoted, replica.out_of_sync) {
+                (true, _) => paint.cell("promoted", Tone::Good),
+                (false, true) => paint.cell("unpromoted, out of sync", Tone::Warning),
+                (false, false) => paint.plain_cell("unpromoted"),
+            },
             paint.plain_cell(score(replica)),
             paint.plain_cell(token(role_token)),
         ]);

@@ -132,6 +132,8 @@ metric_set! {
             "Instances of each service that should run and are not ready, reported by the recovery leader",
         service_promoted: Family<Labels<String, 2>, Gauge> =
             "1 if the instance of a service on a node is promoted, reported by the recovery leader",
+        service_out_of_sync: Family<Labels<String, 2>, Gauge> =
+            "1 if the instance of a service on a node has yet to catch up, reported by the recovery leader",
         service_score: Family<Labels<String, 2>, Gauge> =
             "Score of the instance of a service on a node, reported by the recovery leader",
         unfenced_nodes: Gauge = "Nodes that wait for a proof of fencing, reported by the recovery leader",
@@ -375,10 +377,12 @@ impl NodeMetrics {
     fn sample_replicas(&self, replicas: &[ReplicaStatus]) {
         self.service_promoted.clear();
         self.service_score.clear();
-        for ReplicaStatus { service, node, is_promoted, score, .. } in replicas {
+        self.service_out_of_sync.clear();
+        for ReplicaStatus { service, node, is_promoted, score, is_out_of_sync, .. } in replicas {
             // The label `node` is taken: queries use it for the node that reports.
             let labels = [("service", service.to_string()), ("replica", node.to_string())];
             self.service_promoted.get_or_create(&labels).set(i64::from(*is_promoted));
+            self.service_out_of_sync.get_or_create(&labels).set(i64::from(*is_out_of_sync));
             if let Some(score) = score {
                 self.service_score.get_or_create(&labels).set(*score);
             }
@@ -450,7 +454,7 @@ mod tests {
         let metrics = Metrics::new("1.0", "c", "a");
         let replica = |node, is_promoted, score| {
             let (service, node) = (ServiceName::new("db").expect("a name"), NodeName::new(node).expect("a name"));
-            ReplicaStatus { service, node, is_promoted, score, is_stalled: false }
+            ReplicaStatus { service, node, is_promoted, score, is_stalled: false, is_out_of_sync: !is_promoted }
         };
         metrics.0.node.sample_replicas(&[replica("a", true, Some(9)), replica("b", false, Some(8))]);
         metrics.0.node.sample_replicas(&[replica("b", true, None), replica("c", false, Some(-1))]);
@@ -458,6 +462,8 @@ mod tests {
         let mut lines: Vec<_> = text.lines().filter(|line| line.contains("replica=")).collect();
         lines.sort_unstable();
         let expected = [
+            r#"quorate_service_out_of_sync{service="db",replica="b"} 0"#,
+            r#"quorate_service_out_of_sync{service="db",replica="c"} 1"#,
             r#"quorate_service_promoted{service="db",replica="b"} 1"#,
             r#"quorate_service_promoted{service="db",replica="c"} 0"#,
             r#"quorate_service_score{service="db",replica="c"} -1"#,

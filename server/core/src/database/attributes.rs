@@ -40,10 +40,22 @@ impl AttributeKey {
         Self { name: format!("quorate-primary-{}", service.without_role()), node: None, until_reboot: false }
     }
 
+    /// Returns the key of the attribute that lists the nodes of a service's in-sync replicas.
+    #[must_use]
+    pub fn in_sync(service: &ServiceName) -> Self {
+        Self { name: format!("quorate-in-sync-{service}"), node: None, until_reboot: false }
+    }
+
+    /// Returns the keys of all records of a service.
+    #[must_use]
+    pub fn records(service: &ServiceName) -> [Self; 3] {
+        [Self::data_nodes(service), Self::handover(service), Self::in_sync(service)]
+    }
+
     /// Returns whether the attribute is one of these records, which only the cluster writes.
     #[must_use]
     pub fn is_record(&self) -> bool {
-        ["quorate-nodes-", "quorate-primary-"].iter().any(|prefix| self.name.starts_with(prefix))
+        ["quorate-nodes-", "quorate-primary-", "quorate-in-sync-"].iter().any(|prefix| self.name.starts_with(prefix))
     }
 }
 
@@ -125,9 +137,9 @@ impl Attributes {
         }
     }
 
-    /// Deletes the records of a service's nodes and of its last primary.
+    /// Deletes the records of a service.
     pub fn remove_records(&mut self, service: &ServiceName) {
-        for key in [AttributeKey::data_nodes(service), AttributeKey::handover(service)] {
+        for key in AttributeKey::records(service) {
             if self.0.contains_key(&key) {
                 self.set(key, None);
             }

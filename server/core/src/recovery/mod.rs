@@ -394,6 +394,7 @@ impl Recovery {
         let outbox = match directive {
             Directive::Restart(service) if primary.catalog.services.contains_key(&service) => {
                 check_start(primary, &service)?;
+                primary.check_roles_return(&service, |_| true)?;
                 primary.restart(now, &service)
             }
             Directive::Restart(_) => return Err(DirectiveError::Unknown),

@@ -33,6 +33,7 @@ mod forecast;
 mod handover;
 mod handover_records;
 mod immobility;
+mod in_sync;
 mod orders;
 mod outages;
 mod probes;
@@ -340,6 +341,7 @@ impl Primary {
         if units.is_empty() {
             return Err(DirectiveError::Unknown);
         }
+        self.check_roles_return(&slot.service, |node| units.iter().any(|(_, at)| at == node))?;
         self.restarts.extend(units);
         Ok(self.reconcile(now))
     }
@@ -389,6 +391,7 @@ impl Primary {
         self.update_suspects();
         self.update_roles(now, &ending);
         self.update_handover_records(now);
+        self.update_in_sync_sets(now);
         let (ending, stop_time) = (self.plan_stops(ending), self.stop_time());
         let orders: Vec<_> =
             self.members.keys().map(|name| (name.clone(), self.orders_for(name, &ending, stop_time))).collect();

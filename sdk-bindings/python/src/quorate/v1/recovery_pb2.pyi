@@ -2064,6 +2064,7 @@ class Replica(_message.Message):
     PROMOTED_FIELD_NUMBER: _builtins.int
     SCORE_FIELD_NUMBER: _builtins.int
     STALLED_FIELD_NUMBER: _builtins.int
+    OUT_OF_SYNC_FIELD_NUMBER: _builtins.int
     service: _builtins.str
     """Name of the service."""
     node_name: _builtins.str
@@ -2074,6 +2075,10 @@ class Replica(_message.Message):
     """Score of the instance; unset if it has none."""
     stalled: _builtins.bool
     """True if the score command has printed the same number for 20 s after the score of the promoted instance has risen above it."""
+    out_of_sync: _builtins.bool
+    """True if the instance has ended or stalled beside a promoted one, and has yet to catch up. A failover needs an instance
+    that is in sync. Always false without a score command.
+    """
     def __init__(
         self,
         *,
@@ -2082,10 +2087,11 @@ class Replica(_message.Message):
         promoted: _builtins.bool = ...,
         score: _builtins.int | None = ...,
         stalled: _builtins.bool = ...,
+        out_of_sync: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["_score", b"_score", "score", b"score"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["_score", b"_score", "node_name", b"node_name", "promoted", b"promoted", "score", b"score", "service", b"service", "stalled", b"stalled"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_score", b"_score", "node_name", b"node_name", "out_of_sync", b"out_of_sync", "promoted", b"promoted", "score", b"score", "service", b"service", "stalled", b"stalled"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType__score: _TypeAlias = _typing.Literal["score"]  # noqa: Y015
     _WhichOneofArgType__score: _TypeAlias = _typing.Literal["_score", b"_score"]  # noqa: Y015

@@ -51,7 +51,8 @@ class RoleServiceStub:
     """
     SetAttribute: _grpc.UnaryUnaryMultiCallable[_role_pb2.SetAttributeRequest, _role_pb2.SetAttributeResponse]
     """Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry. Needs the
-    feature `roles`. Only the cluster writes names that begin with `quorate-nodes-` or `quorate-primary-`.
+    feature `roles`. Only the cluster writes names that begin with `quorate-nodes-`, `quorate-primary-` or
+    `quorate-in-sync-`.
 
     Errors: BAD_REQUEST, NODE_NOT_FOUND (with `until_reboot`, the node must be a member), LIMIT_REACHED (all attributes
     together have at most 1 MiB), QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
@@ -80,7 +81,8 @@ class RoleServiceAsyncStub(RoleServiceStub):
     """
     SetAttribute: _aio.UnaryUnaryMultiCallable[_role_pb2.SetAttributeRequest, _role_pb2.SetAttributeResponse]  # type: ignore[assignment]
     """Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry. Needs the
-    feature `roles`. Only the cluster writes names that begin with `quorate-nodes-` or `quorate-primary-`.
+    feature `roles`. Only the cluster writes names that begin with `quorate-nodes-`, `quorate-primary-` or
+    `quorate-in-sync-`.
 
     Errors: BAD_REQUEST, NODE_NOT_FOUND (with `until_reboot`, the node must be a member), LIMIT_REACHED (all attributes
     together have at most 1 MiB), QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.
@@ -124,7 +126,8 @@ class RoleServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_role_pb2.SetAttributeResponse, _abc.Awaitable[_role_pb2.SetAttributeResponse]]:
         """Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry. Needs the
-        feature `roles`. Only the cluster writes names that begin with `quorate-nodes-` or `quorate-primary-`.
+        feature `roles`. Only the cluster writes names that begin with `quorate-nodes-`, `quorate-primary-` or
+        `quorate-in-sync-`.
 
         Errors: BAD_REQUEST, NODE_NOT_FOUND (with `until_reboot`, the node must be a member), LIMIT_REACHED (all attributes
         together have at most 1 MiB), QUORUM_LOST, OUTCOME_UNKNOWN, STOPPING.

@@ -38,10 +38,7 @@ pub(super) async fn list(caller: &Caller, name: String) -> Result<Vec<v1::Attrib
 /// Returns whether the service of a record is not defined. Such records stay, in case the service returns.
 async fn lacks_service(caller: &Caller, record: &AttributeKey) -> Result<bool, ApiError> {
     let catalog = caller.latest_database().await?.rules.catalog;
-    Ok(catalog
-        .services
-        .keys()
-        .all(|name| ![AttributeKey::data_nodes(name), AttributeKey::handover(name)].contains(record)))
+    Ok(catalog.services.keys().all(|name| !AttributeKey::records(name).contains(record)))
 }
 
 pub(super) async fn set(caller: &Caller, request: SetAttributeRequest) -> Result<(), ApiError> {

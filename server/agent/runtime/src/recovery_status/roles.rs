@@ -35,12 +35,13 @@ pub fn attributes_to_pb(recovery: &Recovery, query: &pb::AttributeQuery) -> Opti
 }
 
 pub(super) fn replica_to_pb(replica: &ReplicaStatus) -> v1::Replica {
-    let ReplicaStatus { service, node, is_promoted, score, is_stalled } = replica;
+    let ReplicaStatus { service, node, is_promoted, score, is_stalled, is_out_of_sync } = replica;
     v1::Replica {
         service: service.to_string(),
         node_name: node.to_string(),
         promoted: *is_promoted,
         score: *score,
         stalled: *is_stalled,
+        out_of_sync: *is_out_of_sync,
     }
 }

@@ -54,6 +54,11 @@ impl Primary {
         self.safety_of(node).map(|safety| format!("{:08x}", crc32fast::hash(&safety.identity.id.0))).unwrap_or_default()
     }
 
+    /// Returns whether a member is a new machine with the name of a recorded node.
+    pub(super) fn is_reinstalled(&self, service: &ServiceName, node: &NodeName) -> bool {
+        self.recorded_nodes(service).get(node).is_some_and(|id| is_id(id) && *id != self.short_id(node))
+    }
+
     /// Returns the members that take the place of a recorded node, and have yet to catch up.
     fn replacements(&self, service: &ServiceName, count: usize) -> BTreeSet<&NodeName> {
         let recorded = self.recorded_nodes(service);

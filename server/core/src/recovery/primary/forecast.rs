@@ -297,7 +297,11 @@ impl Primary {
         }
         let ending = self.units_to_stop();
         let restart = |(slot, node): &(Slot, NodeName)| {
-            let obstacle = self.obstacle_after_stops(&slot.service, &ending);
+            let restarts_replica = |role: &&Arc<Service>| {
+                role.as_role().is_some_and(|(replicas, _)| of_service(&ending, replicas).any(|(_, at)| at == node))
+            };
+            let shortage = || self.replica_shortage(&self.service_of(slot).filter(restarts_replica)?.name);
+            let obstacle = self.obstacle_after_stops(&slot.service, &ending).or_else(shortage);
             let reason = if let Some(obstacle) = &obstacle {
                 format!("it stops, and starts nowhere while {obstacle}")
             } else if by_transition.contains(&slot.service) {

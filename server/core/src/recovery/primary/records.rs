@@ -23,6 +23,7 @@ impl Primary {
             .map(|(finished, version)| ChangeKind::Finished { finished, version })
             .or_else(maintenance)
             .or_else(|| self.handover_record_change())
+            .or_else(|| self.in_sync_record_change())
             .or_else(|| self.data_record_change())
     }
 

@@ -11,17 +11,20 @@
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
+    format,
+    string::String,
     sync::Arc,
     vec::Vec,
 };
 
 use super::{
     Primary, elections::RunningElection, handover::FailedHandover, handover_records::HandoverRecord,
-    resync::SyncStates, stalls::ProgressMap, switchover::RunningSwitchover,
+    in_sync::InSyncSet, resync::SyncStates, stalls::ProgressMap, switchover::RunningSwitchover,
 };
 use crate::{
     database::attributes::{Attribute, AttributeKey},
     recovery::{
+        directive::DirectiveError,
         placement::{Eligibility, Obstacle, PlacementFacts, of_service},
         status::ReplicaStatus,
     },
@@ -46,6 +49,8 @@ pub(super) struct Roles {
     pub(super) catch_up_targets: BTreeMap<ServiceName, (BTreeSet<NodeName>, i64)>,
     pub(super) sync_states: SyncStates,
     pub(super) progress: ProgressMap,
+    /// The in-sync replicas of each service. Their attribute may be on its way.
+    pub(super) in_sync: BTreeMap<ServiceName, InSyncSet>,
     /// The failed handover of each role.
     pub(super) failed_handovers: BTreeMap<ServiceName, FailedHandover>,
     /// The record of each role. Its attribute may be on its way.
@@ -187,8 +192,8 @@ impl Primary {
         }
         // A score command that fails, or prints a negative number, says nothing about the data of its replica.
         let is_comparable = |node: &NodeName| !rules.has_score_command || score(node) >= Some(0);
-        let ready = active.iter().filter(|node| is_comparable(node));
-        let ready = self.count_with_data(replicas, &ready.collect());
+        let comparable = active.iter().filter(|node| is_comparable(node)).collect();
+        let ready = self.count_with_data(replicas, &comparable);
         let is_forced = |node: &NodeName| self.forced_targets(role).any(|target| target == node);
         // A replica that was promoted last has all data by itself.
         let has_enough = ready >= rules.min_ready as usize || self.former_holders(replicas).iter().any(is_comparable);
@@ -196,6 +201,7 @@ impl Primary {
         let mut live = self.units_in(replicas, &[UnitState::Starting, UnitState::Ready, UnitState::Stopping]);
         let outdated = live.find(|(unit, node)| unit.version != 0 && self.replica(replicas, node).is_none());
         let best = self.awaited_node(role, replicas).or_else(|| self.retained_node(role).cloned());
+        let best = best.or_else(|| self.missing_in_sync_node(replicas, &comparable));
         let unreached = self.unreached_node(role).map(|node| (score(&node), node));
         let unreached = unreached.or_else(|| self.best_maintained_node(replicas, rules));
         let mut all = BTreeMap::new();
@@ -248,18 +254,50 @@ impl Primary {
             .then(|| (self.score(replicas, rules, best).max(last), best.clone()))
     }
 
+    /// Returns the reason why a role would stay vacant after a restart of its replica.
+    pub(super) fn replica_shortage(&self, role: &ServiceName) -> Option<String> {
+        let (replicas, RoleRules { min_ready, .. }) = self.catalog.services.get(role)?.as_role()?;
+        // A new definition may repair a failed replica.
+        let will_run = |(slot, node): &&(Slot, NodeName)| {
+            self.unit(slot, node).is_none_or(|unit| unit.state.is_live() || unit.tries == 0 || !self.is_current(unit))
+        };
+        let count = of_service(&self.placement.units, replicas).filter(will_run).count();
+        (count < min_ready as usize)
+            .then(|| format!("promoted.min_ready needs {min_ready} instances, but the cluster has {count}"))
+    }
+
+    /// Refuses the restart of a service on the selected nodes, if it would end a role that could not return (U9).
+    pub(in crate::recovery) fn check_roles_return(
+        &self,
+        service: &ServiceName,
+        is_selected: impl Fn(&NodeName) -> bool,
+    ) -> Result<(), DirectiveError> {
+        for (role, replicas, _) in self.all_roles() {
+            if self.promoted_nodes(&role.name).iter().any(&is_selected)
+                && self.local_requirements(replicas).contains(service)
+                && let Some(reason) = self.replica_shortage(&role.name)
+            {
+                return Err(DirectiveError::RoleObstacle(format!(
+                    "{replicas} would have no primary after a restart: {reason}; bring a replica back first"
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the status of all running replicas.
     pub(in crate::recovery) fn replica_statuses(&self) -> Vec<ReplicaStatus> {
         let mut all = Vec::new();
         for (role, replicas, rules) in self.all_roles() {
-            let promoted = self.promoted_nodes(&role.name);
+            let (promoted, in_sync) = (self.promoted_nodes(&role.name), self.in_sync_set(replicas));
             let nodes = self.members.keys().filter(|node| self.replica(replicas, node).is_some());
             all.extend(nodes.map(|node| ReplicaStatus {
                 service: replicas.clone(),
                 node: node.clone(),
                 is_promoted: promoted.contains(node),
                 score: self.score(replicas, rules, node),
-                is_stalled: self.roles.progress.get(&(replicas.clone(), node.clone())).is_some_and(|of| of.is_stalled),
+                is_stalled: self.is_stalled(replicas, node),
+                is_out_of_sync: in_sync.excludes(node),
             }));
         }
         all.sort_by(|a, b| a.service.cmp(&b.service));

@@ -1,5 +1,5 @@
-//! Stalled replication: the score of a replica stands still while that of its primary has risen. The status reports
-//! it, since a failover would lose the difference. No decision depends on it.
+//! Stalled replication: the score of a replica stands still while that of its primary has risen. A failover would
+//! lose the difference, so the replica leaves the in-sync set.
 
 use alloc::collections::BTreeMap;
 
@@ -17,13 +17,17 @@ pub(super) struct Progress {
     holder_score: i64,
     /// The time at which the replica counts as stalled.
     deadline: Option<Instant>,
-    pub(super) is_stalled: bool,
+    is_stalled: bool,
 }
 
 /// The progress by service and node.
 pub(super) type ProgressMap = BTreeMap<(ServiceName, NodeName), Progress>;
 
 impl Primary {
+    pub(super) fn is_stalled(&self, replicas: &ServiceName, node: &NodeName) -> bool {
+        self.roles.progress.get(&(replicas.clone(), node.clone())).is_some_and(|progress| progress.is_stalled)
+    }
+
     /// Updates the progress of all replicas that have a primary.
     pub(super) fn update_progress(&mut self, now: Instant) {
         let mut all = ProgressMap::new();

@@ -264,8 +264,10 @@ impl Primary {
             };
             format!("{to} has the score {own}, and {node} has {score}: {result}")
         });
+        let gap = (is_forced && self.in_sync_set(replicas).excludes(to))
+            .then(|| format!("{to} has not caught up with the last primary: the writes that it lacks will be lost"));
         let stopped = changes.iter().filter(|change| change.to.is_none());
-        lag.into_iter().chain(stopped.map(|change| format!("{} will run nowhere", change.slot))).collect()
+        lag.or(gap).into_iter().chain(stopped.map(|change| format!("{} will run nowhere", change.slot))).collect()
     }
 
     /// Moves a role away from a node on which a later member of its group cannot run, if another node suits it (U6).

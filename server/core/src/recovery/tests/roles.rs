@@ -2,6 +2,7 @@
 
 mod data_nodes;
 mod handovers;
+mod in_sync;
 mod promotions;
 mod sequences;
 
@@ -24,6 +25,12 @@ fn database(instances: u32) -> Service {
     database.placement.count = Count::Exactly(instances);
     database.placement.preferred = vec![node("n3"), node("n2")];
     database
+}
+
+fn database_with_min_ready(min_ready: u32) -> Service {
+    let promotion = Promotion::Role(RoleRules { min_ready, has_score_command: true });
+    let role = Service { promotion, ..Service::clone(database(3).role().unwrap()) };
+    Service { promotion: Promotion::Replicas(role.into()), ..database(3) }
 }
 
 fn address() -> Service {
@@ -116,11 +123,22 @@ fn drain(cluster: &mut Cluster) {
 #[test]
 fn role_that_needs_all_replicas_has_no_failover_time() {
     for (min_ready, has_time) in [(2, true), (3, false)] {
-        let mut replicas = database(3);
-        let promotion = Promotion::Role(RoleRules { min_ready, has_score_command: true });
-        let role = Service { promotion, ..Service::clone(replicas.role().unwrap()) };
-        replicas.promotion = Promotion::Replicas(role.into());
-        let times = crate::recovery::failover_times(&catalog(vec![replicas, address()]));
+        let times = crate::recovery::failover_times(&catalog(vec![database_with_min_ready(min_ready), address()]));
         assert_eq!([name("db").role(), name("vip")].map(|name| times.contains_key(&name)), [has_time; 2]);
     }
+}
+
+#[test]
+fn u9_restart_that_would_leave_the_role_vacant_is_refused() {
+    let mut disk = service("disk", &[]);
+    disk.placement.count = Count::Every;
+    let database = Service { requires: vec![name("disk")], ..database_with_min_ready(3) };
+    let mut cluster = Cluster::new(&NODES, vec![disk, database]);
+    cluster.run_with_scores([9, 5, 5], 5);
+    cluster.edit(vec![Edit::Drain(node("n3"), Some(String::new()))]);
+    let [holder, other] = ["n1", "n2"].map(|host| Directive::RestartInstance(cluster.replica_on(host).unwrap(), None));
+    for directive in [Directive::Restart(name("db")), Directive::Restart(name("disk")), holder] {
+        assert!(matches!(cluster.direct(directive), Err(DirectiveError::RoleObstacle(text)) if text.contains("has 2")));
+    }
+    assert_eq!(cluster.direct(other), Ok(()));
 }
