@@ -34,7 +34,9 @@ pub fn down_services(endpoint: &str, defined: &[v1::DefinedService], recovery: &
     }
     let without_successor = statuses
         .iter()
-        .filter(|entry| entry.is_running() || entry.rollout.is_some() || entry.state() == "degraded")
+        .filter(|entry| {
+            entry.is_running() || entry.rollout.is_some() || matches!(entry.state(), "degraded" | "starting")
+        })
         .filter_map(|entry| {
             let (role, command) = (entry.role.as_ref()?, format!("service logs {}", entry.name()));
             let text = role

@@ -290,13 +290,16 @@ impl Primary {
         let mut all = Vec::new();
         for (role, replicas, rules) in self.all_roles() {
             let (promoted, in_sync) = (self.promoted_nodes(&role.name), self.in_sync_set(replicas));
+            let active = self.active_nodes(replicas);
             let nodes = self.members.keys().filter(|node| self.replica(replicas, node).is_some());
             all.extend(nodes.map(|node| ReplicaStatus {
                 service: replicas.clone(),
                 node: node.clone(),
                 is_promoted: promoted.contains(node),
                 score: self.score(replicas, rules, node),
-                is_stalled: self.is_stalled(replicas, node),
+                is_stalled: self.is_stalled(replicas, node)
+                    && active.contains(node)
+                    && self.score(replicas, rules, node) >= Some(0),
                 is_out_of_sync: in_sync.excludes(node),
             }));
         }

@@ -4,7 +4,10 @@
 use alloc::collections::BTreeMap;
 
 use super::Primary;
-use crate::types::{Duration, Instant, NodeName, ServiceName};
+use crate::{
+    types::{Duration, Instant, NodeName, ServiceName},
+    wire::UnitState,
+};
 
 /// Time in which the score of a replica must change after a rise of the primary's.
 const STALL_TIME: Duration = Duration::from_secs(20);
@@ -12,7 +15,8 @@ const STALL_TIME: Duration = Duration::from_secs(20);
 /// The progress of a replica since the last change of its score.
 #[derive(Clone, Copy, Hash, Debug)]
 pub(super) struct Progress {
-    score: i64,
+    /// Its last usable score. One that fails, or is not read in maintenance, shows no progress.
+    score: Option<i64>,
     /// The primary's score at that time. Fixed scores differ without a stall.
     holder_score: i64,
     /// The time at which the replica counts as stalled.
@@ -33,17 +37,14 @@ impl Primary {
         let mut all = ProgressMap::new();
         for (role, replicas, rules) in self.all_roles().filter(|(.., rules)| rules.has_score_command) {
             let holders = self.promoted_nodes(&role.name);
-            let holder_score = holders.iter().filter_map(|node| self.score(replicas, rules, node)).min();
-            for node in self.active_nodes(replicas) {
-                let Some((score, holder_score)) = self.score(replicas, rules, &node).zip(holder_score) else {
-                    continue;
-                };
-                let key = (replicas.clone(), node);
-                let known = self
-                    .roles
-                    .progress
-                    .get(&key)
-                    .filter(|old| old.score == score && (0..holder_score).contains(&score));
+            let Some(holder_score) = holders.iter().filter_map(|node| self.score(replicas, rules, node)).min() else {
+                continue;
+            };
+            for (_, node) in self.units_in(replicas, &[UnitState::Ready]) {
+                let key = (replicas.clone(), node.clone());
+                let known = self.roles.progress.get(&key);
+                let score = self.score(replicas, rules, node).filter(|score| *score >= 0).or_else(|| known?.score);
+                let known = known.filter(|old| old.score == score && score < Some(holder_score));
                 let mut progress =
                     known.copied().unwrap_or(Progress { score, holder_score, deadline: None, is_stalled: false });
                 if holder_score > progress.holder_score {

@@ -294,7 +294,9 @@ impl Primary {
         let holders = of_service(&self.placement.units, role).filter(|(slot, node)| self.is_ready(slot, node));
         let found = holders.filter(|(slot, node)| slot.index == 0 && is_free(slot, node)).find_map(|(slot, node)| {
             let members = self.order.iter().filter(|service| {
+                // A task that nothing requires is not worth an interruption of the writes.
                 service.is_single()
+                    && (!service.task || self.order.iter().any(|other| other.requires.contains(&service.name)))
                     && self.catalog.is_wanted(&service.name)
                     && !self.blocked.contains_key(&service.name)
                     && self.catalog.first_member(service).is_some_and(|first| first.name == *role)

@@ -94,6 +94,7 @@ impl Cluster {
             ChangeKind::Attribute { key, attribute } => catalog.attributes.set(key, attribute),
             ChangeKind::Unsupervised { unit, unsupervised: true, .. } => catalog.unsupervised.insert(unit),
             ChangeKind::Unsupervised { unit, .. } => catalog.unsupervised.remove(&unit),
+            ChangeKind::Finished { finished, version } => catalog.finished.insert(finished, version).is_none(),
             other => panic!("{other:?}"),
         };
         self.edit(vec![]);

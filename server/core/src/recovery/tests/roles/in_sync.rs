@@ -94,3 +94,12 @@ fn orderly_stop_keeps_all_replicas_in_sync() {
         assert_eq!((cluster.running.len(), cluster.in_sync_record()), (0, Some("n1 n2 n3")));
     }
 }
+
+#[test]
+fn p4_replica_without_a_usable_score_falls_out_of_sync_under_writes() {
+    let mut cluster = Cluster::with_role();
+    for (holder_score, record) in [(9, "n1 n2 n3"), (20, "n1")] {
+        cluster.run_with_scores([holder_score, FAILS, -1], 25);
+        assert_eq!(cluster.in_sync_record(), Some(record));
+    }
+}

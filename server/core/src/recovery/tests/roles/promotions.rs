@@ -282,3 +282,16 @@ fn replica_is_stalled_while_only_the_score_of_its_primary_rises() {
         assert_eq!(String::from_iter(all.iter().filter(|of| of.is_stalled).map(|of| of.node.as_str())), stalled);
     }
 }
+
+#[test]
+fn p5_failing_task_moves_the_role_only_if_a_service_requires_it() {
+    for is_required in [false, true] {
+        let mut cluster = Cluster::with_role();
+        cluster.fails.insert((node("n1"), "job".into()));
+        let job = Service { name: name("job"), task: true, ..address() };
+        let services = [job].into_iter().chain(is_required.then(|| service("app", &["job"])));
+        cluster.edit(services.map(|service| Edit::Put(service.into())).collect());
+        cluster.run_with_scores([9; 3], 40);
+        assert_eq!(cluster.take_promotions().len(), usize::from(is_required));
+    }
+}
