@@ -90,6 +90,12 @@ impl Converter<'_> {
                     (node, if follows && score > -INFINITY { score.max(0) } else { score })
                 };
                 let scores: Vec<_> = scores.iter().map(own).collect();
+                // Pacemaker adds the scores of a promotable clone to those of its role.
+                if !is_role && !is_ban && service.promoted.is_some() {
+                    element
+                        .change("placement.preferred, and promoted.preferred, which decides only among equal scores");
+                    add_all(&mut service.promotion_scores, &scores);
+                }
                 add_all(if is_role { &mut service.promotion_scores } else { &mut service.scores }, &scores);
             }
         }

@@ -171,3 +171,10 @@ fn rule_on_an_attribute_of_a_resource_agent_is_refused() {
         assert_eq!(refusals(&import.unwrap()).len(), count, "{name}");
     }
 }
+
+#[test]
+fn location_of_a_promotable_clone_also_prefers_its_primary() {
+    let location = "<constraints><rsc_location id='l' rsc='ms' node='n2' score='100'/></constraints>";
+    let import = cluster(&format!("<master id='ms'>{}</master>", primitive("db", "")), location);
+    assert_eq!(key(&import, "db.promoted.preferred"), r#"["n2"]"#);
+}
