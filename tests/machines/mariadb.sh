@@ -244,3 +244,15 @@ slow_test_mariadb_gets_its_own_writes_back_after_a_repair() {
   mariadb n2 "set sql_mode = ''; create table test.old (n int) engine = myisam"
   await says InnoDB mariadb n1 'show create table test.old'
 }
+
+database_test_mariadb_replica_runs_on_with_a_full_disk() {
+  local folder=$R/n3.disk/var/lib/mysql
+  mkdir -p "$folder"
+  mount -t tmpfs -o size=200M none "$folder"
+  start_mariadb_example
+  not cp /dev/zero "$folder/filler"
+  mariadb n1 'create table test.large as select seq, repeat("x", 200) from test.seq_1_to_1000'
+  await says 'its disk is full' q status
+  await says 'Disk is full' q service logs db --node n3
+  on n3 timeout 30 "$R/mariadb-role" health
+}
