@@ -639,7 +639,7 @@ test_failover_that_waits_for_a_maintenance_is_explained() {
   apply <<<"[services.db]
     command = ['sleep', 'infinity']
     placement.instances = 3
-    promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'hostname | tr -d n'] }"
+    promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'hostname | tr -d n'], max_lag = '1h' }"
   q maintenance on --node n2 --reason test
   lose n3
   await says 'quorate maintenance off --node n2' q service why db
@@ -739,10 +739,11 @@ test_replica_that_has_missed_writes_waits_for_the_lost_primary() {
   await says 'scores: n2 2$' q service why db
   q undrain n1
   await says 'cannot fail over until n1 has caught up' q status
+  exits 0 'n1 is out of sync' q service switchover db --dry-run
   lose n2
-  await says 'may lack data of the one on n2' q service why db
+  await says '^!.*may lack data of the one on n2' q status
   exits 5 'may lack data' q service switchover db
-  exits 0 'will be lost' q service switchover db --force --dry-run
+  exits 0 'n1 is out of sync: writes' q service switchover db --force --dry-run
 
   cable n2 up
   power n2 on

@@ -169,6 +169,7 @@ follow = ["/bin/follow"]
 is_promoted = ["/bin/is-up"]
 interval = "4s"
 pre_start = ["/bin/rewind"]
+max_lag = "45s"
 "#;
 
     fn full() -> v1::Service {
@@ -248,6 +249,7 @@ pre_start = ["/bin/rewind"]
                 is_promoted: texts(&["/bin/is-up"]),
                 interval: span(second * 4),
                 pre_start: texts(&["/bin/rewind"]),
+                max_lag: span(second * 45),
             }),
         }
     }

@@ -8111,6 +8111,10 @@ pub struct Promotion {
     /// failure fails the start.
     #[prost(string, repeated, tag = "12")]
     pub pre_start: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Time in which an instance must reach a score of the promoted one to stay in sync: three times `interval` to 24 h. If
+    /// unset, 20 s or that minimum. Needs `score`.
+    #[prost(message, optional, tag = "13")]
+    pub max_lag: ::core::option::Option<::prost_types::Duration>,
 }
 /// A program to run.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -8718,7 +8722,7 @@ pub struct Replica {
     /// True if the score command has printed the same number for 20 s after the score of the promoted instance has risen above it.
     #[prost(bool, tag = "5")]
     pub stalled: bool,
-    /// True if the instance has ended or stalled beside a promoted one, and has yet to catch up. A failover needs an instance
+    /// True if the instance may have missed writes or has lost data, and has yet to catch up. A failover needs an instance
     /// that is in sync. Always false without a score command.
     #[prost(bool, tag = "6")]
     pub out_of_sync: bool,

@@ -1130,7 +1130,10 @@ type Promotion struct {
 	// Command that runs as root before each `start` of a resource agent, such as one that rewinds a former primary;
 	// optional. It gets the agent's environment and QUORATE_PROMOTED_NODES. It counts towards `start_timeout`, and its
 	// failure fails the start.
-	PreStart      []string `protobuf:"bytes,12,rep,name=pre_start,json=preStart,proto3" json:"pre_start,omitempty"`
+	PreStart []string `protobuf:"bytes,12,rep,name=pre_start,json=preStart,proto3" json:"pre_start,omitempty"`
+	// Time in which an instance must reach a score of the promoted one to stay in sync: three times `interval` to 24 h. If
+	// unset, 20 s or that minimum. Needs `score`.
+	MaxLag        *durationpb.Duration `protobuf:"bytes,13,opt,name=max_lag,json=maxLag,proto3" json:"max_lag,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1245,6 +1248,13 @@ func (x *Promotion) GetInterval() *durationpb.Duration {
 func (x *Promotion) GetPreStart() []string {
 	if x != nil {
 		return x.PreStart
+	}
+	return nil
+}
+
+func (x *Promotion) GetMaxLag() *durationpb.Duration {
+	if x != nil {
+		return x.MaxLag
 	}
 	return nil
 }
@@ -3892,7 +3902,7 @@ type Replica struct {
 	Score *int64 `protobuf:"zigzag64,4,opt,name=score,proto3,oneof" json:"score,omitempty"`
 	// True if the score command has printed the same number for 20 s after the score of the promoted instance has risen above it.
 	Stalled bool `protobuf:"varint,5,opt,name=stalled,proto3" json:"stalled,omitempty"`
-	// True if the instance has ended or stalled beside a promoted one, and has yet to catch up. A failover needs an instance
+	// True if the instance may have missed writes or has lost data, and has yet to catch up. A failover needs an instance
 	// that is in sync. Always false without a score command.
 	OutOfSync     bool `protobuf:"varint,6,opt,name=out_of_sync,json=outOfSync,proto3" json:"out_of_sync,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -6048,7 +6058,7 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x06\n" +
 	"\x04kindB\b\n" +
-	"\x06_probe\"\xb7\x03\n" +
+	"\x06_probe\"\xeb\x03\n" +
 	"\tPromotion\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05count\x12\x1c\n" +
 	"\tpreferred\x18\x02 \x03(\tR\tpreferred\x12\x1b\n" +
@@ -6063,7 +6073,8 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	" \x03(\tR\n" +
 	"isPromoted\x125\n" +
 	"\binterval\x18\v \x01(\v2\x19.google.protobuf.DurationR\binterval\x12\x1b\n" +
-	"\tpre_start\x18\f \x03(\tR\bpreStart\"\xed\x01\n" +
+	"\tpre_start\x18\f \x03(\tR\bpreStart\x122\n" +
+	"\amax_lag\x18\r \x01(\v2\x19.google.protobuf.DurationR\x06maxLag\"\xed\x01\n" +
 	"\aProgram\x12\x18\n" +
 	"\acommand\x18\x01 \x03(\tR\acommand\x12F\n" +
 	"\venvironment\x18\x02 \x03(\v2$.quorate.v1.Program.EnvironmentEntryR\venvironment\x12\x12\n" +
@@ -6590,115 +6601,116 @@ var file_quorate_v1_recovery_proto_depIdxs = []int32{
 	80,  // 22: quorate.v1.Promotion.promote_timeout:type_name -> google.protobuf.Duration
 	80,  // 23: quorate.v1.Promotion.demote_timeout:type_name -> google.protobuf.Duration
 	80,  // 24: quorate.v1.Promotion.interval:type_name -> google.protobuf.Duration
-	77,  // 25: quorate.v1.Program.environment:type_name -> quorate.v1.Program.EnvironmentEntry
-	78,  // 26: quorate.v1.OcfAgent.parameters:type_name -> quorate.v1.OcfAgent.ParametersEntry
-	18,  // 27: quorate.v1.Placement.every_member:type_name -> quorate.v1.EveryMember
-	79,  // 28: quorate.v1.Placement.selector:type_name -> quorate.v1.Placement.SelectorEntry
-	20,  // 29: quorate.v1.Readiness.notify:type_name -> quorate.v1.NotifyReadiness
-	21,  // 30: quorate.v1.Readiness.check:type_name -> quorate.v1.Check
-	80,  // 31: quorate.v1.Readiness.interval:type_name -> google.protobuf.Duration
-	22,  // 32: quorate.v1.Check.grpc:type_name -> quorate.v1.GrpcCheck
-	23,  // 33: quorate.v1.Check.command:type_name -> quorate.v1.CommandCheck
-	80,  // 34: quorate.v1.Check.timeout:type_name -> google.protobuf.Duration
-	21,  // 35: quorate.v1.HealthCheck.check:type_name -> quorate.v1.Check
-	80,  // 36: quorate.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	80,  // 37: quorate.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	80,  // 38: quorate.v1.RestartPolicy.pause:type_name -> google.protobuf.Duration
-	80,  // 39: quorate.v1.RestartPolicy.pause_max:type_name -> google.protobuf.Duration
-	11,  // 40: quorate.v1.DefinedService.service:type_name -> quorate.v1.Service
-	4,   // 41: quorate.v1.DefinedService.intent:type_name -> quorate.v1.ServiceIntent
-	11,  // 42: quorate.v1.ApplyServicesRequest.services:type_name -> quorate.v1.Service
-	81,  // 43: quorate.v1.ApplyServicesResponse.header:type_name -> quorate.v1.ResponseHeader
-	31,  // 44: quorate.v1.ApplyServicesResponse.changes:type_name -> quorate.v1.ServiceChange
-	32,  // 45: quorate.v1.ApplyServicesResponse.shifts:type_name -> quorate.v1.Shift
-	32,  // 46: quorate.v1.ApplyServicesResponse.restarts:type_name -> quorate.v1.Shift
-	30,  // 47: quorate.v1.ApplyServicesResponse.failover_times:type_name -> quorate.v1.FailoverTime
-	80,  // 48: quorate.v1.FailoverTime.time:type_name -> google.protobuf.Duration
-	5,   // 49: quorate.v1.ServiceChange.kind:type_name -> quorate.v1.ChangeKind
-	81,  // 50: quorate.v1.ListServicesResponse.header:type_name -> quorate.v1.ResponseHeader
-	27,  // 51: quorate.v1.ListServicesResponse.services:type_name -> quorate.v1.DefinedService
-	35,  // 52: quorate.v1.ListServicesResponse.drained:type_name -> quorate.v1.DrainedNode
-	37,  // 53: quorate.v1.ListServicesResponse.maintenance:type_name -> quorate.v1.Maintenance
-	38,  // 54: quorate.v1.ControlServiceRequest.move:type_name -> quorate.v1.MoveService
-	42,  // 55: quorate.v1.ControlServiceRequest.disable:type_name -> quorate.v1.DisableService
-	43,  // 56: quorate.v1.ControlServiceRequest.drain:type_name -> quorate.v1.DrainNode
-	37,  // 57: quorate.v1.ControlServiceRequest.maintain:type_name -> quorate.v1.Maintenance
-	37,  // 58: quorate.v1.ControlServiceRequest.end_maintenance:type_name -> quorate.v1.Maintenance
-	39,  // 59: quorate.v1.ControlServiceRequest.restart_instance:type_name -> quorate.v1.RestartInstance
-	40,  // 60: quorate.v1.ControlServiceRequest.roll_back:type_name -> quorate.v1.RollBackService
-	41,  // 61: quorate.v1.ControlServiceRequest.shut_down:type_name -> quorate.v1.ShutDownCluster
-	81,  // 62: quorate.v1.ControlServiceResponse.header:type_name -> quorate.v1.ResponseHeader
-	6,   // 63: quorate.v1.Recovery.stage:type_name -> quorate.v1.RecoveryStage
-	80,  // 64: quorate.v1.Recovery.since:type_name -> google.protobuf.Duration
-	80,  // 65: quorate.v1.Recovery.took:type_name -> google.protobuf.Duration
-	48,  // 66: quorate.v1.Recovery.nodes:type_name -> quorate.v1.RecoveryNode
-	50,  // 67: quorate.v1.Recovery.instances:type_name -> quorate.v1.ServiceInstance
-	51,  // 68: quorate.v1.Recovery.unplaced:type_name -> quorate.v1.UnplacedInstance
-	53,  // 69: quorate.v1.Recovery.blocked:type_name -> quorate.v1.BlockedService
-	54,  // 70: quorate.v1.Recovery.waits:type_name -> quorate.v1.RecoveryWait
-	82,  // 71: quorate.v1.Recovery.fencing:type_name -> quorate.v1.NodeFencing
-	47,  // 72: quorate.v1.Recovery.rollouts:type_name -> quorate.v1.Rollout
-	50,  // 73: quorate.v1.Recovery.failed_stops:type_name -> quorate.v1.ServiceInstance
-	46,  // 74: quorate.v1.Recovery.replicas:type_name -> quorate.v1.Replica
-	49,  // 75: quorate.v1.RecoveryNode.participants:type_name -> quorate.v1.ParticipantStatus
-	9,   // 76: quorate.v1.ParticipantStatus.phase:type_name -> quorate.v1.Phase
-	7,   // 77: quorate.v1.ServiceInstance.state:type_name -> quorate.v1.InstanceState
-	83,  // 78: quorate.v1.ServiceInstance.token:type_name -> quorate.v1.Token
-	52,  // 79: quorate.v1.UnplacedInstance.obstacles:type_name -> quorate.v1.PlacementObstacle
-	81,  // 80: quorate.v1.GetRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
-	45,  // 81: quorate.v1.GetRecoveryResponse.recovery:type_name -> quorate.v1.Recovery
-	81,  // 82: quorate.v1.WatchRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
-	45,  // 83: quorate.v1.WatchRecoveryResponse.recovery:type_name -> quorate.v1.Recovery
-	59,  // 84: quorate.v1.WatchRecoveryResponse.no_recovery:type_name -> quorate.v1.NoRecovery
-	84,  // 85: quorate.v1.WatchRecoveryResponse.bookmark:type_name -> quorate.v1.Bookmark
-	81,  // 86: quorate.v1.ExplainRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
-	32,  // 87: quorate.v1.ExplainRecoveryResponse.shifts:type_name -> quorate.v1.Shift
-	32,  // 88: quorate.v1.ExplainRecoveryResponse.restarts:type_name -> quorate.v1.Shift
-	80,  // 89: quorate.v1.ReadServiceOutputRequest.wait:type_name -> google.protobuf.Duration
-	81,  // 90: quorate.v1.ReadServiceOutputResponse.header:type_name -> quorate.v1.ResponseHeader
-	64,  // 91: quorate.v1.ReadServiceOutputResponse.lines:type_name -> quorate.v1.OutputLine
-	85,  // 92: quorate.v1.OutputLine.time:type_name -> google.protobuf.Timestamp
-	8,   // 93: quorate.v1.OutputLine.stream:type_name -> quorate.v1.OutputStream
-	81,  // 94: quorate.v1.ListServiceAgentsResponse.header:type_name -> quorate.v1.ResponseHeader
-	67,  // 95: quorate.v1.ListServiceAgentsResponse.agents:type_name -> quorate.v1.ServiceAgent
-	68,  // 96: quorate.v1.ServiceAgent.parameters:type_name -> quorate.v1.AgentParameter
-	69,  // 97: quorate.v1.ServiceAgent.actions:type_name -> quorate.v1.AgentAction
-	80,  // 98: quorate.v1.AgentAction.timeout:type_name -> google.protobuf.Duration
-	80,  // 99: quorate.v1.AgentAction.interval:type_name -> google.protobuf.Duration
-	71,  // 100: quorate.v1.ParticipateRequest.participant:type_name -> quorate.v1.Participant
-	72,  // 101: quorate.v1.ParticipateRequest.done:type_name -> quorate.v1.PhaseDone
-	80,  // 102: quorate.v1.Participant.deadline:type_name -> google.protobuf.Duration
-	10,  // 103: quorate.v1.Participant.late:type_name -> quorate.v1.LatePolicy
-	9,   // 104: quorate.v1.PhaseDone.phase:type_name -> quorate.v1.Phase
-	81,  // 105: quorate.v1.ParticipateResponse.header:type_name -> quorate.v1.ResponseHeader
-	74,  // 106: quorate.v1.ParticipateResponse.order:type_name -> quorate.v1.PhaseOrder
-	75,  // 107: quorate.v1.ParticipateResponse.isolated:type_name -> quorate.v1.Isolated
-	84,  // 108: quorate.v1.ParticipateResponse.bookmark:type_name -> quorate.v1.Bookmark
-	9,   // 109: quorate.v1.PhaseOrder.phase:type_name -> quorate.v1.Phase
-	9,   // 110: quorate.v1.Isolated.phase:type_name -> quorate.v1.Phase
-	28,  // 111: quorate.v1.RecoveryService.ApplyServices:input_type -> quorate.v1.ApplyServicesRequest
-	33,  // 112: quorate.v1.RecoveryService.ListServices:input_type -> quorate.v1.ListServicesRequest
-	36,  // 113: quorate.v1.RecoveryService.ControlService:input_type -> quorate.v1.ControlServiceRequest
-	55,  // 114: quorate.v1.RecoveryService.GetRecovery:input_type -> quorate.v1.GetRecoveryRequest
-	57,  // 115: quorate.v1.RecoveryService.WatchRecovery:input_type -> quorate.v1.WatchRecoveryRequest
-	60,  // 116: quorate.v1.RecoveryService.ExplainRecovery:input_type -> quorate.v1.ExplainRecoveryRequest
-	62,  // 117: quorate.v1.RecoveryService.ReadServiceOutput:input_type -> quorate.v1.ReadServiceOutputRequest
-	65,  // 118: quorate.v1.RecoveryService.ListServiceAgents:input_type -> quorate.v1.ListServiceAgentsRequest
-	70,  // 119: quorate.v1.RecoveryService.Participate:input_type -> quorate.v1.ParticipateRequest
-	29,  // 120: quorate.v1.RecoveryService.ApplyServices:output_type -> quorate.v1.ApplyServicesResponse
-	34,  // 121: quorate.v1.RecoveryService.ListServices:output_type -> quorate.v1.ListServicesResponse
-	44,  // 122: quorate.v1.RecoveryService.ControlService:output_type -> quorate.v1.ControlServiceResponse
-	56,  // 123: quorate.v1.RecoveryService.GetRecovery:output_type -> quorate.v1.GetRecoveryResponse
-	58,  // 124: quorate.v1.RecoveryService.WatchRecovery:output_type -> quorate.v1.WatchRecoveryResponse
-	61,  // 125: quorate.v1.RecoveryService.ExplainRecovery:output_type -> quorate.v1.ExplainRecoveryResponse
-	63,  // 126: quorate.v1.RecoveryService.ReadServiceOutput:output_type -> quorate.v1.ReadServiceOutputResponse
-	66,  // 127: quorate.v1.RecoveryService.ListServiceAgents:output_type -> quorate.v1.ListServiceAgentsResponse
-	73,  // 128: quorate.v1.RecoveryService.Participate:output_type -> quorate.v1.ParticipateResponse
-	120, // [120:129] is the sub-list for method output_type
-	111, // [111:120] is the sub-list for method input_type
-	111, // [111:111] is the sub-list for extension type_name
-	111, // [111:111] is the sub-list for extension extendee
-	0,   // [0:111] is the sub-list for field type_name
+	80,  // 25: quorate.v1.Promotion.max_lag:type_name -> google.protobuf.Duration
+	77,  // 26: quorate.v1.Program.environment:type_name -> quorate.v1.Program.EnvironmentEntry
+	78,  // 27: quorate.v1.OcfAgent.parameters:type_name -> quorate.v1.OcfAgent.ParametersEntry
+	18,  // 28: quorate.v1.Placement.every_member:type_name -> quorate.v1.EveryMember
+	79,  // 29: quorate.v1.Placement.selector:type_name -> quorate.v1.Placement.SelectorEntry
+	20,  // 30: quorate.v1.Readiness.notify:type_name -> quorate.v1.NotifyReadiness
+	21,  // 31: quorate.v1.Readiness.check:type_name -> quorate.v1.Check
+	80,  // 32: quorate.v1.Readiness.interval:type_name -> google.protobuf.Duration
+	22,  // 33: quorate.v1.Check.grpc:type_name -> quorate.v1.GrpcCheck
+	23,  // 34: quorate.v1.Check.command:type_name -> quorate.v1.CommandCheck
+	80,  // 35: quorate.v1.Check.timeout:type_name -> google.protobuf.Duration
+	21,  // 36: quorate.v1.HealthCheck.check:type_name -> quorate.v1.Check
+	80,  // 37: quorate.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	80,  // 38: quorate.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	80,  // 39: quorate.v1.RestartPolicy.pause:type_name -> google.protobuf.Duration
+	80,  // 40: quorate.v1.RestartPolicy.pause_max:type_name -> google.protobuf.Duration
+	11,  // 41: quorate.v1.DefinedService.service:type_name -> quorate.v1.Service
+	4,   // 42: quorate.v1.DefinedService.intent:type_name -> quorate.v1.ServiceIntent
+	11,  // 43: quorate.v1.ApplyServicesRequest.services:type_name -> quorate.v1.Service
+	81,  // 44: quorate.v1.ApplyServicesResponse.header:type_name -> quorate.v1.ResponseHeader
+	31,  // 45: quorate.v1.ApplyServicesResponse.changes:type_name -> quorate.v1.ServiceChange
+	32,  // 46: quorate.v1.ApplyServicesResponse.shifts:type_name -> quorate.v1.Shift
+	32,  // 47: quorate.v1.ApplyServicesResponse.restarts:type_name -> quorate.v1.Shift
+	30,  // 48: quorate.v1.ApplyServicesResponse.failover_times:type_name -> quorate.v1.FailoverTime
+	80,  // 49: quorate.v1.FailoverTime.time:type_name -> google.protobuf.Duration
+	5,   // 50: quorate.v1.ServiceChange.kind:type_name -> quorate.v1.ChangeKind
+	81,  // 51: quorate.v1.ListServicesResponse.header:type_name -> quorate.v1.ResponseHeader
+	27,  // 52: quorate.v1.ListServicesResponse.services:type_name -> quorate.v1.DefinedService
+	35,  // 53: quorate.v1.ListServicesResponse.drained:type_name -> quorate.v1.DrainedNode
+	37,  // 54: quorate.v1.ListServicesResponse.maintenance:type_name -> quorate.v1.Maintenance
+	38,  // 55: quorate.v1.ControlServiceRequest.move:type_name -> quorate.v1.MoveService
+	42,  // 56: quorate.v1.ControlServiceRequest.disable:type_name -> quorate.v1.DisableService
+	43,  // 57: quorate.v1.ControlServiceRequest.drain:type_name -> quorate.v1.DrainNode
+	37,  // 58: quorate.v1.ControlServiceRequest.maintain:type_name -> quorate.v1.Maintenance
+	37,  // 59: quorate.v1.ControlServiceRequest.end_maintenance:type_name -> quorate.v1.Maintenance
+	39,  // 60: quorate.v1.ControlServiceRequest.restart_instance:type_name -> quorate.v1.RestartInstance
+	40,  // 61: quorate.v1.ControlServiceRequest.roll_back:type_name -> quorate.v1.RollBackService
+	41,  // 62: quorate.v1.ControlServiceRequest.shut_down:type_name -> quorate.v1.ShutDownCluster
+	81,  // 63: quorate.v1.ControlServiceResponse.header:type_name -> quorate.v1.ResponseHeader
+	6,   // 64: quorate.v1.Recovery.stage:type_name -> quorate.v1.RecoveryStage
+	80,  // 65: quorate.v1.Recovery.since:type_name -> google.protobuf.Duration
+	80,  // 66: quorate.v1.Recovery.took:type_name -> google.protobuf.Duration
+	48,  // 67: quorate.v1.Recovery.nodes:type_name -> quorate.v1.RecoveryNode
+	50,  // 68: quorate.v1.Recovery.instances:type_name -> quorate.v1.ServiceInstance
+	51,  // 69: quorate.v1.Recovery.unplaced:type_name -> quorate.v1.UnplacedInstance
+	53,  // 70: quorate.v1.Recovery.blocked:type_name -> quorate.v1.BlockedService
+	54,  // 71: quorate.v1.Recovery.waits:type_name -> quorate.v1.RecoveryWait
+	82,  // 72: quorate.v1.Recovery.fencing:type_name -> quorate.v1.NodeFencing
+	47,  // 73: quorate.v1.Recovery.rollouts:type_name -> quorate.v1.Rollout
+	50,  // 74: quorate.v1.Recovery.failed_stops:type_name -> quorate.v1.ServiceInstance
+	46,  // 75: quorate.v1.Recovery.replicas:type_name -> quorate.v1.Replica
+	49,  // 76: quorate.v1.RecoveryNode.participants:type_name -> quorate.v1.ParticipantStatus
+	9,   // 77: quorate.v1.ParticipantStatus.phase:type_name -> quorate.v1.Phase
+	7,   // 78: quorate.v1.ServiceInstance.state:type_name -> quorate.v1.InstanceState
+	83,  // 79: quorate.v1.ServiceInstance.token:type_name -> quorate.v1.Token
+	52,  // 80: quorate.v1.UnplacedInstance.obstacles:type_name -> quorate.v1.PlacementObstacle
+	81,  // 81: quorate.v1.GetRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
+	45,  // 82: quorate.v1.GetRecoveryResponse.recovery:type_name -> quorate.v1.Recovery
+	81,  // 83: quorate.v1.WatchRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
+	45,  // 84: quorate.v1.WatchRecoveryResponse.recovery:type_name -> quorate.v1.Recovery
+	59,  // 85: quorate.v1.WatchRecoveryResponse.no_recovery:type_name -> quorate.v1.NoRecovery
+	84,  // 86: quorate.v1.WatchRecoveryResponse.bookmark:type_name -> quorate.v1.Bookmark
+	81,  // 87: quorate.v1.ExplainRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
+	32,  // 88: quorate.v1.ExplainRecoveryResponse.shifts:type_name -> quorate.v1.Shift
+	32,  // 89: quorate.v1.ExplainRecoveryResponse.restarts:type_name -> quorate.v1.Shift
+	80,  // 90: quorate.v1.ReadServiceOutputRequest.wait:type_name -> google.protobuf.Duration
+	81,  // 91: quorate.v1.ReadServiceOutputResponse.header:type_name -> quorate.v1.ResponseHeader
+	64,  // 92: quorate.v1.ReadServiceOutputResponse.lines:type_name -> quorate.v1.OutputLine
+	85,  // 93: quorate.v1.OutputLine.time:type_name -> google.protobuf.Timestamp
+	8,   // 94: quorate.v1.OutputLine.stream:type_name -> quorate.v1.OutputStream
+	81,  // 95: quorate.v1.ListServiceAgentsResponse.header:type_name -> quorate.v1.ResponseHeader
+	67,  // 96: quorate.v1.ListServiceAgentsResponse.agents:type_name -> quorate.v1.ServiceAgent
+	68,  // 97: quorate.v1.ServiceAgent.parameters:type_name -> quorate.v1.AgentParameter
+	69,  // 98: quorate.v1.ServiceAgent.actions:type_name -> quorate.v1.AgentAction
+	80,  // 99: quorate.v1.AgentAction.timeout:type_name -> google.protobuf.Duration
+	80,  // 100: quorate.v1.AgentAction.interval:type_name -> google.protobuf.Duration
+	71,  // 101: quorate.v1.ParticipateRequest.participant:type_name -> quorate.v1.Participant
+	72,  // 102: quorate.v1.ParticipateRequest.done:type_name -> quorate.v1.PhaseDone
+	80,  // 103: quorate.v1.Participant.deadline:type_name -> google.protobuf.Duration
+	10,  // 104: quorate.v1.Participant.late:type_name -> quorate.v1.LatePolicy
+	9,   // 105: quorate.v1.PhaseDone.phase:type_name -> quorate.v1.Phase
+	81,  // 106: quorate.v1.ParticipateResponse.header:type_name -> quorate.v1.ResponseHeader
+	74,  // 107: quorate.v1.ParticipateResponse.order:type_name -> quorate.v1.PhaseOrder
+	75,  // 108: quorate.v1.ParticipateResponse.isolated:type_name -> quorate.v1.Isolated
+	84,  // 109: quorate.v1.ParticipateResponse.bookmark:type_name -> quorate.v1.Bookmark
+	9,   // 110: quorate.v1.PhaseOrder.phase:type_name -> quorate.v1.Phase
+	9,   // 111: quorate.v1.Isolated.phase:type_name -> quorate.v1.Phase
+	28,  // 112: quorate.v1.RecoveryService.ApplyServices:input_type -> quorate.v1.ApplyServicesRequest
+	33,  // 113: quorate.v1.RecoveryService.ListServices:input_type -> quorate.v1.ListServicesRequest
+	36,  // 114: quorate.v1.RecoveryService.ControlService:input_type -> quorate.v1.ControlServiceRequest
+	55,  // 115: quorate.v1.RecoveryService.GetRecovery:input_type -> quorate.v1.GetRecoveryRequest
+	57,  // 116: quorate.v1.RecoveryService.WatchRecovery:input_type -> quorate.v1.WatchRecoveryRequest
+	60,  // 117: quorate.v1.RecoveryService.ExplainRecovery:input_type -> quorate.v1.ExplainRecoveryRequest
+	62,  // 118: quorate.v1.RecoveryService.ReadServiceOutput:input_type -> quorate.v1.ReadServiceOutputRequest
+	65,  // 119: quorate.v1.RecoveryService.ListServiceAgents:input_type -> quorate.v1.ListServiceAgentsRequest
+	70,  // 120: quorate.v1.RecoveryService.Participate:input_type -> quorate.v1.ParticipateRequest
+	29,  // 121: quorate.v1.RecoveryService.ApplyServices:output_type -> quorate.v1.ApplyServicesResponse
+	34,  // 122: quorate.v1.RecoveryService.ListServices:output_type -> quorate.v1.ListServicesResponse
+	44,  // 123: quorate.v1.RecoveryService.ControlService:output_type -> quorate.v1.ControlServiceResponse
+	56,  // 124: quorate.v1.RecoveryService.GetRecovery:output_type -> quorate.v1.GetRecoveryResponse
+	58,  // 125: quorate.v1.RecoveryService.WatchRecovery:output_type -> quorate.v1.WatchRecoveryResponse
+	61,  // 126: quorate.v1.RecoveryService.ExplainRecovery:output_type -> quorate.v1.ExplainRecoveryResponse
+	63,  // 127: quorate.v1.RecoveryService.ReadServiceOutput:output_type -> quorate.v1.ReadServiceOutputResponse
+	66,  // 128: quorate.v1.RecoveryService.ListServiceAgents:output_type -> quorate.v1.ListServiceAgentsResponse
+	73,  // 129: quorate.v1.RecoveryService.Participate:output_type -> quorate.v1.ParticipateResponse
+	121, // [121:130] is the sub-list for method output_type
+	112, // [112:121] is the sub-list for method input_type
+	112, // [112:112] is the sub-list for extension type_name
+	112, // [112:112] is the sub-list for extension extendee
+	0,   // [0:112] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_recovery_proto_init() }

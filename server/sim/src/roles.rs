@@ -96,7 +96,7 @@ impl Run {
         for dependent in &mut dependents {
             (dependent.requires, dependent.stop_timeout) = (vec![role.clone()], SECOND);
         }
-        let rules = RoleRules { min_ready: rng.between(1, 2) as u32, has_score_command: rng.chance(0.6) };
+        let rules = RoleRules::new(rng.between(1, 2) as u32, rng.chance(0.6));
         database.safeguards.is_resource = !rules.has_score_command;
         let count = if rng.chance(0.25) { 2 } else { 1 };
         Self { world, rng, database, rules, count, dependents: dependents.into() }

@@ -45,6 +45,7 @@ impl Database {
             follow: command("echo $QUORATE_PROMOTED_NODES > follows-$N"),
             is_promoted: command("test -e promoted-$N"),
             interval: millis(300),
+            max_lag: millis(3_600_000),
             demote_timeout: millis(5000),
             ..<_>::default()
         };

@@ -29,7 +29,7 @@ are texts as in \"500ms\" or \"10s\".
                                                 # network, failback
   promoted = { count = 1 }                      # others name the role \"web:promoted\"; preferred,
                                                 # min_ready, promote, demote, score, follow,
-                                                # is_promoted, interval, pre_start,
+                                                # is_promoted, interval, pre_start, max_lag,
                                                 # promote_timeout, demote_timeout
   pacemaker_commands = true                     # crm_attribute and others, for resource agents
   without_quorum = \"stop\"                       # freeze, carry-on; grace, loss_timeout

@@ -213,6 +213,7 @@ table! {
         is_promoted: Vec<String> => is_promoted,
         interval: Option<Span> => interval,
         pre_start: Vec<String> => pre_start,
+        max_lag: Option<Span> => max_lag,
     }
 }
 

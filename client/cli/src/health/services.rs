@@ -4,7 +4,9 @@ use quorate::v1;
 
 use super::problem::{Problem, ProblemKind, problem};
 use crate::formatting::{escape, plural};
-use crate::service_status::{ServiceStatus, awaits_operator, describe_failed_stop, describe_wait, diagnose};
+use crate::service_status::{
+    RoleStatus, ServiceStatus, awaits_operator, describe_failed_stop, describe_wait, diagnose,
+};
 
 /// Maximum number of services that are named individually.
 const MAX_LISTED: usize = 5;
@@ -39,11 +41,9 @@ pub fn down_services(endpoint: &str, defined: &[v1::DefinedService], recovery: &
         })
         .filter_map(|entry| {
             let (role, command) = (entry.role.as_ref()?, format!("service logs {}", entry.name()));
-            let text = role
-                .missing_successor("")
-                .or_else(|| role.failed_role_check())
-                .or_else(|| role.stalled_replication())
-                .or_else(|| role.missing_in_sync_replica())?;
+            let cause =
+                role.missing_successor("").or_else(|| role.failed_role_check()).or_else(|| role.stalled_replication());
+            let text = cause.into_iter().chain(role.missing_in_sync_replica()).reduce(|a, b| format!("{a}; {b}"))?;
             Some(problem(ProblemKind::Service, escape(&text), entry.nodes(), &command, endpoint))
         });
     problems.extend(without_successor.take(MAX_LISTED));
@@ -95,7 +95,10 @@ fn describe(
     recovery: &v1::Recovery,
 ) -> Problem {
     let name = status.name();
-    let cause = diagnose(name, defined, recovery).and_then(|diagnosis| diagnosis.causes.into_iter().next());
+    // A missing primary matters more than a missing replica.
+    let is_vacant = status.role.as_ref().is_some_and(RoleStatus::lacks_candidate);
+    let causes = diagnose(name, defined, recovery).into_iter().flat_map(|diagnosis| diagnosis.causes);
+    let cause = causes.min_by_key(|cause| is_vacant && cause.kind != "role");
     let text =
         failed_promotion(status).or(cause.map(|cause| cause.text)).unwrap_or_else(|| format!("{name} does not run"));
     problem(ProblemKind::Service, escape(&text), status.nodes(), &format!("service why {name}"), endpoint)

@@ -144,6 +144,13 @@ impl<'a> RoleStatus<'a> {
             || self.instances.iter().any(|entry| entry.wanted && is_failing(entry) || self.lacks_replica(entry))
     }
 
+    /// Returns whether replicas with a score run, and none of them may be promoted.
+    pub fn lacks_candidate(&self) -> bool {
+        self.instances.is_empty()
+            && !self.unplaced.is_empty()
+            && self.replicas.iter().any(|(replica, _)| replica.score.is_some())
+    }
+
     /// Describes a promotion that has failed, also during its next attempt; none once enough instances are promoted.
     pub fn failed_promotion(&self) -> Option<String> {
         let failures = self.instances.iter().filter(|entry| entry.tries > 0 && entry.state() != InstanceState::Ready);
@@ -188,8 +195,11 @@ impl<'a> RoleStatus<'a> {
     pub fn missing_in_sync_replica(&self) -> Option<String> {
         let others = self.replicas.iter().map(|(replica, _)| replica).filter(|replica| !replica.promoted);
         let nodes = Vec::from_iter(others.clone().map(|replica| replica.node_name.as_str())).join(" or ");
-        (self.holders().count() == 1 && !nodes.is_empty() && others.clone().all(|replica| replica.out_of_sync))
-            .then(|| format!("{} cannot fail over until {nodes} has caught up with its primary", self.service))
+        (self.holders().count() == 1
+            && self.maintained_nodes.is_empty()
+            && !nodes.is_empty()
+            && others.clone().all(|replica| replica.out_of_sync))
+        .then(|| format!("{} cannot fail over until {nodes} has caught up with its primary", self.service))
     }
 
     /// Describes a replica whose role cannot be checked.

@@ -24,6 +24,8 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 const DEFAULT_CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 /// Default time between two runs of those commands.
 const DEFAULT_INTERVAL: Duration = Duration::from_secs(2);
+/// Upper limit of `max_lag`.
+const MAX_LAG: Duration = Duration::from_secs(24 * 3600);
 /// Interval of the role's own monitor command, which has nothing to do: the runner of the replica checks the role.
 const IDLE_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
@@ -40,7 +42,7 @@ pub(super) fn promotion(
     let Some(promoted) = &from.promoted else { return Ok(Promotion::None) };
     if is_role(from) {
         let (min_ready, has_score_command) = (promoted.min_ready.max(1), !promoted.score.is_empty());
-        return Ok(Promotion::Role(RoleRules { min_ready, has_score_command }));
+        return Ok(Promotion::Role(RoleRules { min_ready, has_score_command, max_lag: max_lag(promoted)? }));
     }
     check(from, promoted)?;
     Ok(Promotion::Replicas(Arc::new(convert(&role_definition(from, promoted)?)?)))
@@ -54,6 +56,17 @@ fn min_ready(from: &v1::Service, promoted: &v1::Promotion) -> u32 {
         }
         _ => promoted.min_ready,
     }
+}
+
+/// Returns `max_lag`, or its default. Scores are read at different times, so it must span several intervals.
+fn max_lag(promoted: &v1::Promotion) -> Result<Duration, FieldError> {
+    let least = duration_or("promoted.interval", promoted.interval.as_ref(), DEFAULT_INTERVAL)?.saturating_mul(3);
+    let lag = duration_or("promoted.max_lag", promoted.max_lag.as_ref(), RoleRules::DEFAULT_MAX_LAG.max(least))?;
+    refuse_first(&[
+        ("promoted.max_lag", promoted.score.is_empty() && promoted.max_lag.is_some(), "it needs `score`"),
+        ("promoted.max_lag", !(least..=MAX_LAG).contains(&lag), "three times promoted.interval to 24 h are allowed"),
+    ])?;
+    Ok(lag)
 }
 
 fn check(from: &v1::Service, promoted: &v1::Promotion) -> Result<(), FieldError> {
@@ -129,6 +142,8 @@ fn role_definition(from: &v1::Service, promoted: &v1::Promotion) -> Result<v1::S
         promoted: Some(v1::Promotion {
             min_ready: min_ready(from, promoted),
             score: promoted.score.clone(),
+            interval: promoted.interval,
+            max_lag: promoted.max_lag,
             ..<_>::default()
         }),
         ..<_>::default()
@@ -220,7 +235,7 @@ mod tests {
         let parsed = parse(7, &database(|_, promoted| promoted.min_ready = 2)).unwrap();
         let role = parsed.role().unwrap();
         assert_eq!((role.name.as_str(), role.is_single()), ("db:promoted", true));
-        assert_eq!(role.as_role(), Some((&parsed.name, RoleRules { min_ready: 2, has_score_command: true })));
+        assert_eq!(role.as_role(), Some((&parsed.name, RoleRules::new(2, true))));
         assert_eq!(decode(0, &role.body).as_ref(), Ok(&**role));
         assert!(features(&database(|_, _| ())).contains(quorate_core::types::Features::ROLES));
     }
@@ -231,6 +246,7 @@ mod tests {
             can_keep_running(&parse(7, &database(|_, _| ())).unwrap(), &parse(8, &database(change)).unwrap())
         };
         assert!(keeps_running(|_, promoted| promoted.preferred = vec!["n2".into()]));
+        assert!(keeps_running(|_, promoted| promoted.max_lag = MAX_LAG.try_into().ok()));
         assert!(!keeps_running(|_, promoted| promoted.demote = vec!["other".into()]));
     }
 
@@ -238,6 +254,7 @@ mod tests {
     fn error_names_the_key_that_does_not_suit_a_role() {
         let field = |change: fn(&mut v1::Service, &mut v1::Promotion)| parse(1, &database(change)).unwrap_err().field;
         assert_eq!(field(|_, promoted| promoted.score.clear()), "promoted.score");
+        assert_eq!(field(|_, promoted| promoted.max_lag = DEFAULT_INTERVAL.try_into().ok()), "promoted.max_lag");
         assert_eq!(field(|_, promoted| promoted.count = 4), "promoted.count");
         assert_eq!(field(|_, promoted| promoted.preferred = vec!["N1".into()]), "promoted.preferred");
         assert_eq!(field(|service, _| service.set_without_quorum(v1::WithoutQuorum::Freeze)), "without_quorum");

@@ -34,6 +34,7 @@ mod handover;
 mod handover_records;
 mod immobility;
 mod in_sync;
+mod lag;
 mod orders;
 mod outages;
 mod probes;

@@ -78,7 +78,7 @@ pub struct ReplicaStatus {
     pub score: Option<i64>,
     /// Whether its score stands still, although that of the primary has risen.
     pub is_stalled: bool,
-    /// Whether it has ended or stalled beside a promoted replica, and has yet to catch up.
+    /// Whether it may have missed writes or has lost data, and has yet to catch up.
     pub is_out_of_sync: bool,
 }
 

@@ -137,6 +137,19 @@ pub struct RoleRules {
     /// Whether a command measures the scores. They then say how much data a replica has, so a lower one can catch up.
     /// Otherwise they are ranks that a resource agent stores as attributes.
     pub has_score_command: bool,
+    /// Time in which a replica must reach a score of its primary to stay in sync.
+    pub max_lag: Duration,
+}
+
+impl RoleRules {
+    /// The default of `max_lag`.
+    pub const DEFAULT_MAX_LAG: Duration = Duration::from_secs(20);
+
+    /// Returns rules with that default.
+    #[must_use]
+    pub const fn new(min_ready: u32, has_score_command: bool) -> Self {
+        Self { min_ready, has_score_command, max_lag: Self::DEFAULT_MAX_LAG }
+    }
 }
 
 /// Protection against a second copy, beyond the exclusive name.

@@ -641,6 +641,7 @@ class Promotion(_message.Message):
     IS_PROMOTED_FIELD_NUMBER: _builtins.int
     INTERVAL_FIELD_NUMBER: _builtins.int
     PRE_START_FIELD_NUMBER: _builtins.int
+    MAX_LAG_FIELD_NUMBER: _builtins.int
     count: _builtins.int
     """Number of promoted instances: at most the number of instances. 0 means 1."""
     min_ready: _builtins.int
@@ -705,6 +706,12 @@ class Promotion(_message.Message):
         failure fails the start.
         """
 
+    @_builtins.property
+    def max_lag(self) -> _duration_pb2.Duration:
+        """Time in which an instance must reach a score of the promoted one to stay in sync: three times `interval` to 24 h. If
+        unset, 20 s or that minimum. Needs `score`.
+        """
+
     def __init__(
         self,
         *,
@@ -720,10 +727,11 @@ class Promotion(_message.Message):
         is_promoted: _abc.Iterable[_builtins.str] | None = ...,
         interval: _duration_pb2.Duration | None = ...,
         pre_start: _abc.Iterable[_builtins.str] | None = ...,
+        max_lag: _duration_pb2.Duration | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["demote_timeout", b"demote_timeout", "interval", b"interval", "promote_timeout", b"promote_timeout"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["demote_timeout", b"demote_timeout", "interval", b"interval", "max_lag", b"max_lag", "promote_timeout", b"promote_timeout"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["count", b"count", "demote", b"demote", "demote_timeout", b"demote_timeout", "follow", b"follow", "interval", b"interval", "is_promoted", b"is_promoted", "min_ready", b"min_ready", "pre_start", b"pre_start", "preferred", b"preferred", "promote", b"promote", "promote_timeout", b"promote_timeout", "score", b"score"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["count", b"count", "demote", b"demote", "demote_timeout", b"demote_timeout", "follow", b"follow", "interval", b"interval", "is_promoted", b"is_promoted", "max_lag", b"max_lag", "min_ready", b"min_ready", "pre_start", b"pre_start", "preferred", b"preferred", "promote", b"promote", "promote_timeout", b"promote_timeout", "score", b"score"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2076,7 +2084,7 @@ class Replica(_message.Message):
     stalled: _builtins.bool
     """True if the score command has printed the same number for 20 s after the score of the promoted instance has risen above it."""
     out_of_sync: _builtins.bool
-    """True if the instance has ended or stalled beside a promoted one, and has yet to catch up. A failover needs an instance
+    """True if the instance may have missed writes or has lost data, and has yet to catch up. A failover needs an instance
     that is in sync. Always false without a score command.
     """
     def __init__(

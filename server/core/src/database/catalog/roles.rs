@@ -73,7 +73,7 @@ mod tests {
 
     /// Returns the service `db` with a role that `change` has modified.
     fn database(change: impl FnOnce(&mut Service)) -> Service {
-        let promotion = Promotion::Role(RoleRules { min_ready: 1, has_score_command: false });
+        let promotion = Promotion::Role(RoleRules::new(1, false));
         let mut role = Service { name: name("db").role(), promotion, ..service("db", &["db"]) };
         role.placement.with = Some(name("db"));
         change(&mut role);

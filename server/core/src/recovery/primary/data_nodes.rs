@@ -44,7 +44,7 @@ impl Primary {
     }
 
     /// Returns the recorded nodes, each with the id that tells it from a new machine of the same name.
-    fn recorded_nodes(&self, service: &ServiceName) -> BTreeMap<NodeName, String> {
+    pub(super) fn recorded_nodes(&self, service: &ServiceName) -> BTreeMap<NodeName, String> {
         let text = self.catalog.attributes.value(&AttributeKey::data_nodes(service)).unwrap_or_default();
         let entries = text.split_whitespace().map(|entry| entry.split_once('=').unwrap_or((entry, "")));
         entries.filter_map(|(name, id)| Some((NodeName::new(name).ok()?, id.into()))).collect()
@@ -74,7 +74,8 @@ impl Primary {
         let recorded = self.recorded_nodes(service);
         match self.services_with_data().find(|(other, _)| other.name == *service) {
             Some((_, count)) if recorded.keys().any(|node| !ready.contains(node)) => {
-                let with_data = ready - &self.replacements(service, count);
+                let mut with_data = ready - &self.replacements(service, count);
+                with_data.retain(|node| !self.has_lost_data(service, node));
                 if self.recorded_holder(&service.role()).is_some_and(|holder| with_data.contains(&holder)) {
                     return ready.len();
                 }

@@ -390,6 +390,7 @@ impl Primary {
             self.lost_since
                 .retain(|holder, _| !self.members.contains_key(&holder.name) && !members.contains(&holder.name));
             self.roles.failed_handovers = previous.roles.failed_handovers.clone();
+            self.roles.lag_targets = previous.roles.lag_targets.clone();
             self.moves = previous.moves.clone();
             self.moves.retain(|_, node| self.members.contains_key(node));
         }

@@ -1,76 +1,145 @@
-//! The in-sync replicas of a role with a score command. A replica leaves the set when it ends or stalls beside a promoted
-//! one, and returns when it has caught up. Scores cannot show what an absent replica has, so a promotion needs the score
-//! of an in-sync replica (P4). An attribute records the set.
+//! The in-sync replicas of a role with a score command. A replica leaves the set when it ends, lags or enters
+//! maintenance beside a promoted one, and returns when it has caught up. Scores cannot show what an absent replica has,
+//! so a promotion needs the score of an in-sync replica (P4).
+//!
+//! An attribute records the set and its *watermark*, a score that all of them have reached. One that restarts below it
+//! has lost data.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
+    format,
+    string::{String, ToString},
     vec::Vec,
 };
 
-use super::Primary;
+use super::{
+    Primary,
+    lag::{LagTarget, LagTargets},
+};
 use crate::{
     database::{
         ChangeKind,
         attributes::{Attribute, AttributeKey},
     },
-    types::{Instant, NodeName, ServiceName, service::RoleRules},
+    types::{Duration, Instant, NodeName, ServiceName, service::RoleRules},
     wire::UnitState,
 };
+
+/// Age at which a score first becomes the watermark. A crash may cost a replica its latest writes.
+const MIN_WATERMARK_AGE: Duration = Duration::from_secs(3);
+/// Limit of that age, which doubles with each change: each one is a write of the voters.
+const MAX_WATERMARK_AGE: Duration = Duration::from_secs(60);
+const WATERMARK_PREFIX: &str = "score=";
+
+/// A score that all in-sync replicas have had for a while.
+#[derive(Clone, Copy, Hash, Debug, Default)]
+struct Watermark {
+    score: i64,
+    /// The next score, and the time at which it is old enough.
+    next: Option<(i64, Instant)>,
+    age: Duration,
+}
+
+impl Watermark {
+    /// Follows the lowest score of the in-sync replicas.
+    fn update(&mut self, now: Instant, lowest: i64) {
+        if let Some((score, _)) = self.next.take_if(|(_, due)| *due <= now) {
+            self.score = score.min(lowest);
+        }
+        // Even before the first score is old enough, an empty replica must not pass.
+        self.score = self.score.max(lowest.min(1));
+        if self.next.is_none() && lowest != self.score {
+            self.age = (self.age * 2).clamp(MIN_WATERMARK_AGE, MAX_WATERMARK_AGE);
+            self.next = Some((lowest, now + self.age));
+        }
+    }
+}
 
 /// The in-sync replicas of one service.
 #[derive(Clone, Hash, Debug, Default)]
 pub(super) struct InSyncSet {
     /// Their nodes; empty before the first promotion.
     nodes: BTreeSet<NodeName>,
-    /// The score with which each other replica returns. Under writes, it may never reach the latest one.
-    targets: BTreeMap<NodeName, i64>,
+    /// The time since which no promoted replica has a current score.
+    unscored_since: Option<Instant>,
+    watermark: Watermark,
 }
 
 impl InSyncSet {
-    pub(super) fn excludes(&self, node: &NodeName) -> bool {
+    fn parse(text: &str) -> Self {
+        let (nodes, score) = text.split_once(WATERMARK_PREFIX).unwrap_or((text, ""));
+        let nodes = nodes.split_whitespace().filter_map(|name| NodeName::new(name).ok()).collect();
+        let watermark = Watermark { score: score.parse().unwrap_or_default(), ..<_>::default() };
+        Self { nodes, watermark, ..<_>::default() }
+    }
+
+    fn to_text(&self) -> String {
+        let watermark = (self.watermark.score > 0).then(|| format!("{WATERMARK_PREFIX}{}", self.watermark.score));
+        Vec::from_iter(self.nodes.iter().map(ToString::to_string).chain(watermark)).join(" ")
+    }
+
+    fn excludes(&self, node: &NodeName) -> bool {
         !self.nodes.is_empty() && !self.nodes.contains(node)
     }
 }
 
 impl Primary {
     /// Returns the set of the last evaluation, or else of an earlier primary.
-    pub(super) fn in_sync_set(&self, replicas: &ServiceName) -> InSyncSet {
+    fn in_sync_set(&self, replicas: &ServiceName) -> InSyncSet {
         self.roles.in_sync.get(replicas).cloned().unwrap_or_else(|| {
-            let text = self.catalog.attributes.value(&AttributeKey::in_sync(replicas)).unwrap_or_default();
-            let nodes = text.split_whitespace().filter_map(|name| NodeName::new(name).ok()).collect();
-            InSyncSet { nodes, targets: BTreeMap::new() }
+            InSyncSet::parse(self.catalog.attributes.value(&AttributeKey::in_sync(replicas)).unwrap_or_default())
         })
     }
 
-    /// Returns the set that follows from the reports.
-    fn next_in_sync_set(&self, replicas: &ServiceName, rules: RoleRules) -> InSyncSet {
+    /// Returns the set that follows from the reports, and adds the targets of its replicas.
+    fn next_in_sync_set(
+        &self,
+        now: Instant,
+        replicas: &ServiceName,
+        rules: RoleRules,
+        targets: &mut LagTargets,
+    ) -> InSyncSet {
         let (known, holders) = (self.in_sync_set(replicas), self.promoted_nodes(&replicas.role()));
         let (mut nodes, sources) = match holders.is_empty() {
             true => (known.nodes.clone(), self.former_holders(replicas)),
-            false => (holders.clone(), holders),
+            false => (holders.clone(), holders.clone()),
         };
-        let scores = sources.iter().filter_map(|node| self.last_score(replicas, rules, node));
-        let (latest, mut targets) = (scores.filter(|score| *score >= 0).min(), BTreeMap::new());
-        let running = self.units_in(replicas, &[UnitState::Ready, UnitState::Frozen]).map(|(_, node)| node);
-        for node in running.filter(|node| !sources.is_empty() && !self.is_stalled(replicas, node)) {
-            if !known.excludes(node) {
+        let running = self.units_in(replicas, &[UnitState::Ready]).filter(|(unit, _)| !unit.in_maintenance);
+        let running: BTreeSet<_> = running.map(|(_, node)| node).collect();
+        let score =
+            |node: &NodeName| self.score(replicas, rules, node).filter(|score| *score >= 0 && running.contains(node));
+        let latest = sources.iter().filter_map(score).min();
+        let unscored_since = latest.is_none().then(|| known.unscored_since.unwrap_or(now));
+        // A primary that hangs can make its replicas restart. They return with its last score.
+        let last = sources.iter().filter_map(|node| self.last_score(replicas, rules, node)).min();
+        let last = last.filter(|last| *last >= 0 && unscored_since.is_some_and(|since| now < since + rules.max_lag));
+        for &node in &running {
+            let key = (replicas.clone(), node.clone());
+            let mut target = self.roles.lag_targets.get(&key).copied().or(latest.map(LagTarget::new));
+            let verdict = match target.as_mut().zip(latest) {
+                Some((target, latest)) => target.update(now, score(node), latest, rules.max_lag),
+                None => (last.is_some() && score(node) >= last).then_some(true),
+            };
+            targets.extend(target.map(|target| (key, target)));
+            if !sources.is_empty() && verdict.unwrap_or(!known.excludes(node)) {
                 nodes.insert(node.clone());
-            } else if let Some((score, latest)) = self.score(replicas, rules, node).zip(latest) {
-                let target = known.targets.get(node).map_or(latest, |first| latest.min(*first));
-                if score >= target {
-                    nodes.insert(node.clone());
-                } else {
-                    targets.insert(node.clone(), target);
-                }
+            } else if verdict == Some(false) && !sources.contains(node) {
+                nodes.remove(node);
             }
         }
-        InSyncSet { nodes, targets }
+        let mut watermark = known.watermark;
+        match nodes.iter().filter_map(score).min().filter(|_| latest.is_some() && !holders.is_empty()) {
+            Some(lowest) => watermark.update(now, lowest),
+            None => watermark.next = None,
+        }
+        InSyncSet { nodes, unscored_since, watermark }
     }
 
     /// Updates the sets. Runs after placement.
     pub(super) fn update_in_sync_sets(&mut self, now: Instant) {
-        let next = |replicas, rules: RoleRules| match rules.has_score_command {
-            true => self.next_in_sync_set(replicas, rules),
+        let mut targets = LagTargets::new();
+        let mut next = |replicas, rules: RoleRules| match rules.has_score_command {
+            true => self.next_in_sync_set(now, replicas, rules, &mut targets),
             false => InSyncSet::default(),
         };
         let sets: BTreeMap<_, _> =
@@ -78,28 +147,46 @@ impl Primary {
         if sets.iter().any(|(replicas, set)| set.nodes != self.in_sync_set(replicas).nodes) {
             self.roles.check_at(now);
         }
-        self.roles.in_sync = sets;
+        let watermarks = sets.values().filter_map(|set| Some(set.watermark.next?.1));
+        let times = targets.values().filter_map(|target| target.deadline).chain(watermarks);
+        times.filter(|time| *time > now).for_each(|time| self.roles.check_at(time));
+        (self.roles.in_sync, self.roles.lag_targets) = (sets, targets);
     }
 
     /// Returns the next change of the attributes.
     pub(super) fn in_sync_record_change(&self) -> Option<ChangeKind> {
         self.roles.in_sync.iter().find_map(|(replicas, set)| {
-            let key = AttributeKey::in_sync(replicas);
-            let value = Vec::from_iter(set.nodes.iter().map(NodeName::as_str)).join(" ");
+            let (key, value) = (AttributeKey::in_sync(replicas), set.to_text());
             let has_changed = self.catalog.attributes.value(&key).unwrap_or_default() != value;
             let attribute = (!value.is_empty()).then_some(Attribute { value, machine: 0 });
             has_changed.then_some(ChangeKind::Attribute { key, attribute })
         })
     }
 
-    /// Returns an in-sync node to wait for, preferably the last holder, if none of these replicas with a score is in sync.
-    /// A node that leaves cannot wait for a successor, and a reinstalled one has lost its data.
+    pub(super) fn is_out_of_sync(&self, replicas: &ServiceName, node: &NodeName) -> bool {
+        self.in_sync_set(replicas).excludes(node) || self.has_lost_data(replicas, node)
+    }
+
+    /// Returns whether an in-sync replica has restarted without its data, as on a new disk or from a snapshot.
+    pub(super) fn has_lost_data(&self, replicas: &ServiceName, node: &NodeName) -> bool {
+        let InSyncSet { nodes, watermark, .. } = self.in_sync_set(replicas);
+        let restarted = self.replica(replicas, node).filter(|state| !state.has_seen_holder && !state.was_promoted);
+        nodes.contains(node)
+            && restarted.and_then(|state| state.score).is_some_and(|score| (0..watermark.score).contains(&score))
+    }
+
+    /// Returns a node to wait for, preferably the last holder, if none of these replicas with a score is in sync and has
+    /// its data. A node that leaves does not count, since it cannot wait for a successor.
     pub(super) fn missing_in_sync_node(&self, replicas: &ServiceName, ready: &BTreeSet<&NodeName>) -> Option<NodeName> {
         let is_present = |node: &NodeName| ready.contains(node) && !self.must_evacuate(&self.members[node]);
-        let (present, missing): (Vec<_>, Vec<_>) = self.in_sync_set(replicas).nodes.into_iter().partition(is_present);
-        if missing.is_empty() || present.iter().any(|node| !self.is_reinstalled(replicas, node)) {
+        let has_data = |node| !self.is_reinstalled(replicas, node) && !self.has_lost_data(replicas, node);
+        let nodes = self.in_sync_set(replicas).nodes;
+        if nodes.is_empty() || nodes.iter().any(|node| is_present(node) && has_data(node)) {
             return None;
         }
-        self.recorded_holder(&replicas.role()).filter(|holder| missing.contains(holder)).or(missing.into_iter().next())
+        // If all in-sync replicas have lost their data, any other may have the most.
+        let holder = self.recorded_holder(&replicas.role()).filter(|holder| nodes.contains(holder));
+        let others = self.recorded_nodes(replicas).into_keys();
+        holder.into_iter().chain(nodes.iter().cloned()).chain(others).find(|node| !is_present(node))
     }
 }

@@ -19,7 +19,7 @@ use alloc::{
 
 use super::{
     Primary, elections::RunningElection, handover::FailedHandover, handover_records::HandoverRecord,
-    in_sync::InSyncSet, resync::SyncStates, stalls::ProgressMap, switchover::RunningSwitchover,
+    in_sync::InSyncSet, lag::LagTargets, resync::SyncStates, stalls::ProgressMap, switchover::RunningSwitchover,
 };
 use crate::{
     database::attributes::{Attribute, AttributeKey},
@@ -51,6 +51,7 @@ pub(super) struct Roles {
     pub(super) progress: ProgressMap,
     /// The in-sync replicas of each service. Their attribute may be on its way.
     pub(super) in_sync: BTreeMap<ServiceName, InSyncSet>,
+    pub(super) lag_targets: LagTargets,
     /// The failed handover of each role.
     pub(super) failed_handovers: BTreeMap<ServiceName, FailedHandover>,
     /// The record of each role. Its attribute may be on its way.
@@ -201,7 +202,7 @@ impl Primary {
         let mut live = self.units_in(replicas, &[UnitState::Starting, UnitState::Ready, UnitState::Stopping]);
         let outdated = live.find(|(unit, node)| unit.version != 0 && self.replica(replicas, node).is_none());
         let best = self.awaited_node(role, replicas).or_else(|| self.retained_node(role).cloned());
-        let best = best.or_else(|| self.missing_in_sync_node(replicas, &comparable));
+        let best = self.missing_in_sync_node(replicas, &comparable).or(best);
         let unreached = self.unreached_node(role).map(|node| (score(&node), node));
         let unreached = unreached.or_else(|| self.best_maintained_node(replicas, rules));
         let mut all = BTreeMap::new();
@@ -289,18 +290,15 @@ impl Primary {
     pub(in crate::recovery) fn replica_statuses(&self) -> Vec<ReplicaStatus> {
         let mut all = Vec::new();
         for (role, replicas, rules) in self.all_roles() {
-            let (promoted, in_sync) = (self.promoted_nodes(&role.name), self.in_sync_set(replicas));
-            let active = self.active_nodes(replicas);
+            let promoted = self.promoted_nodes(&role.name);
             let nodes = self.members.keys().filter(|node| self.replica(replicas, node).is_some());
             all.extend(nodes.map(|node| ReplicaStatus {
                 service: replicas.clone(),
                 node: node.clone(),
                 is_promoted: promoted.contains(node),
                 score: self.score(replicas, rules, node),
-                is_stalled: self.is_stalled(replicas, node)
-                    && active.contains(node)
-                    && self.score(replicas, rules, node) >= Some(0),
-                is_out_of_sync: in_sync.excludes(node),
+                is_stalled: self.roles.progress.get(&(replicas.clone(), node.clone())).is_some_and(|of| of.is_stalled),
+                is_out_of_sync: self.is_out_of_sync(replicas, node),
             }));
         }
         all.sort_by(|a, b| a.service.cmp(&b.service));

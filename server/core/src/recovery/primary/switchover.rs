@@ -257,17 +257,17 @@ impl Primary {
         let others = &self.active_nodes(replicas) - &self.promoted_nodes(&replicas.role());
         let own = self.score(replicas, rules, to).unwrap_or_default();
         let best = others.iter().filter_map(|node| Some((self.score(replicas, rules, node)?, node))).max();
-        let lag = best.filter(|(score, _)| *score > own).map(|(score, node)| {
-            let result = match (rules.has_score_command, is_forced) {
-                (true, false) => "unless it catches up, the highest score wins",
-                _ => "writes that it lacks may be lost",
-            };
-            format!("{to} has the score {own}, and {node} has {score}: {result}")
-        });
-        let gap = (is_forced && self.in_sync_set(replicas).excludes(to))
-            .then(|| format!("{to} has not caught up with the last primary: the writes that it lacks will be lost"));
+        let lag = best
+            .filter(|(score, _)| *score > own)
+            .map(|(score, node)| format!("{to} has the score {own}, and {node} has {score}"));
+        let gap = self.is_out_of_sync(replicas, to).then(|| format!("{to} is out of sync"));
+        let result = match (rules.has_score_command, is_forced) {
+            (true, false) => "unless it catches up, the highest score wins",
+            _ => "writes that it lacks may be lost",
+        };
+        let lag = lag.or(gap).map(|cause| format!("{cause}: {result}"));
         let stopped = changes.iter().filter(|change| change.to.is_none());
-        lag.or(gap).into_iter().chain(stopped.map(|change| format!("{} will run nowhere", change.slot))).collect()
+        lag.into_iter().chain(stopped.map(|change| format!("{} will run nowhere", change.slot))).collect()
     }
 
     /// Moves a role away from a node on which a later member of its group cannot run, if another node suits it (U6).

@@ -18,7 +18,7 @@ const NODES: [&str; 3] = ["n1", "n2", "n3"];
 const FAILS: i64 = i64::MIN;
 
 fn database(instances: u32) -> Service {
-    let promotion = Promotion::Role(RoleRules { min_ready: 1, has_score_command: true });
+    let promotion = Promotion::Role(RoleRules::new(1, true));
     let mut role = Service { name: name("db").role(), promotion, ..service("db", &["db"]) };
     role.placement.with = Some(name("db"));
     let mut database = Service { promotion: Promotion::Replicas(role.into()), ..service("db", &[]) };
@@ -28,7 +28,7 @@ fn database(instances: u32) -> Service {
 }
 
 fn database_with_min_ready(min_ready: u32) -> Service {
-    let promotion = Promotion::Role(RoleRules { min_ready, has_score_command: true });
+    let promotion = Promotion::Role(RoleRules::new(min_ready, true));
     let role = Service { promotion, ..Service::clone(database(3).role().unwrap()) };
     Service { promotion: Promotion::Replicas(role.into()), ..database(3) }
 }

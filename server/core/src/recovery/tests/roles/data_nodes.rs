@@ -126,7 +126,7 @@ fn p4_replica_with_a_negative_score_does_not_count() {
     for (scores, lost) in [([9, 5, -1], "n1"), ([-1, 5, 9], "n3")] {
         let mut database = database(3);
         let Promotion::Replicas(role) = &mut database.promotion else { panic!("it has a role") };
-        Arc::make_mut(role).promotion = Promotion::Role(RoleRules { min_ready: 2, has_score_command: true });
+        Arc::make_mut(role).promotion = Promotion::Role(RoleRules::new(2, true));
         let mut cluster = Cluster::new(&NODES, vec![database]);
         cluster.run_with_scores([9, 5, 5], 5);
         cluster.kill_node(lost);

@@ -159,7 +159,7 @@ fn p4_service_stops_and_starts_while_its_drain_waits() {
     assert!(cluster.take_promotions().iter().all(|host| host == "n1"));
     assert_eq!(cluster.host("vip").as_deref(), Some("n1"));
     cluster.run_with_scores([-1, 6, 5], 30);
-    assert_eq!(cluster.take_promotions(), ["n2"], "a negative score ends the wait");
+    assert_eq!((cluster.take_promotions(), cluster.host("vip")), (vec![], None), "no other replica is in sync");
 }
 
 #[test]

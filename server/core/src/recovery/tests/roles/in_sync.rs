@@ -15,7 +15,7 @@ impl Cluster {
     }
 
     fn in_sync_record(&self) -> Option<&str> {
-        self.catalog.attributes.value(&AttributeKey::in_sync(&name("db")))
+        self.catalog.attributes.value(&AttributeKey::in_sync(&name("db")))?.split(" score=").next()
     }
 
     /// Returns a cluster in which n1 has run alone, and the other replicas have returned without its data.
@@ -77,7 +77,7 @@ fn replica_that_reaches_an_earlier_score_of_a_busy_primary_takes_over() {
 fn p4_stalled_replica_is_out_of_sync_until_it_has_caught_up() {
     let mut cluster = Cluster::with_role();
     for (scores, seconds, record) in
-        [([20, 5, 5], 15, "n1 n2 n3"), ([20, 5, 5], 10, "n1"), ([20, 19, 5], 5, "n1"), ([20, 20, 5], 1, "n1 n2")]
+        [([20, 5, 5], 10, "n1 n2 n3"), ([20, 5, 5], 10, "n1"), ([20, 19, 5], 5, "n1"), ([20, 20, 5], 1, "n1 n2")]
     {
         cluster.run_with_scores(scores, seconds);
         assert_eq!(cluster.in_sync_record(), Some(record));
@@ -96,10 +96,73 @@ fn orderly_stop_keeps_all_replicas_in_sync() {
 }
 
 #[test]
-fn p4_replica_without_a_usable_score_falls_out_of_sync_under_writes() {
+fn p4_replica_without_a_usable_score_falls_out_of_sync() {
     let mut cluster = Cluster::with_role();
-    for (holder_score, record) in [(9, "n1 n2 n3"), (20, "n1")] {
-        cluster.run_with_scores([holder_score, FAILS, -1], 25);
+    for record in ["n1 n2 n3", "n1"] {
+        cluster.run_with_scores([9, FAILS, -1], 10);
+        assert_eq!(cluster.in_sync_record(), Some(record));
+    }
+}
+
+#[test]
+fn p4_replica_in_maintenance_is_out_of_sync() {
+    let mut cluster = Cluster::with_role();
+    for (reason, score, record) in [(Some(String::new()), 5, "n1 n3"), (None, 5, "n1 n3"), (None, 9, "n1 n2 n3")] {
+        cluster.edit(vec![Edit::Maintain(Scope::Node(node("n2")), reason)]);
+        cluster.run_with_scores([9, score, 5], 1);
+        assert_eq!(cluster.in_sync_record(), Some(record));
+    }
+}
+
+#[test]
+fn p4_replica_that_restarts_with_less_data_neither_allows_a_promotion_nor_counts_for_min_ready() {
+    for (min_ready, scores, winner) in
+        [(1, [9, 0, 4], "n1"), (1, [9, 0, 9], "n3"), (2, [9, 0, 9], "n1"), (2, [0, 0, 4], "n3")]
+    {
+        let mut cluster = Cluster::new(&NODES, vec![database_with_min_ready(min_ready)]);
+        cluster.run_with_scores([9, 5, 5], 5);
+        assert_eq!(cluster.take_promotions(), ["n1"]);
+        cluster.kill_node("n1");
+        power_failure(&mut cluster);
+        cluster.run_with_scores(scores, 20);
+        cluster.boot("n1");
+        cluster.run_with_scores(scores, 10);
+        assert_eq!(cluster.take_promotions(), [winner], "{min_ready} {scores:?}");
+    }
+}
+
+#[test]
+fn p4_primary_that_restarts_empty_waits_for_replicas_that_are_out_of_sync() {
+    let mut cluster = Cluster::with_outdated_replicas();
+    cluster.kill_node("n2");
+    power_failure(&mut cluster);
+    cluster.run_with_scores([0, 6, 5], 20);
+    cluster.boot("n2");
+    cluster.run_with_scores([0, 6, 5], 10);
+    assert_eq!(cluster.take_promotions(), ["n2"]);
+}
+
+#[test]
+fn p4_slow_replica_falls_out_of_sync_despite_crashes_of_its_primary_and_transitions() {
+    for interruption in [crash, Cluster::run_transition] {
+        let mut cluster = Cluster::with_role();
+        for step in 1..5 {
+            cluster.run_with_scores([100 * step, 4 + step, 5], 8);
+            if step < 3 {
+                interruption(&mut cluster);
+            }
+        }
+        assert_eq!(cluster.in_sync_record(), Some("n1"));
+    }
+}
+
+#[test]
+fn replica_that_restarts_beside_a_primary_without_a_score_returns_only_while_the_last_one_is_recent() {
+    for (seconds, record) in [(5, "n1 n2 n3"), (25, "n1 n3")] {
+        let mut cluster = Cluster::with_role();
+        cluster.run_with_scores([FAILS, 9, 9], seconds);
+        cluster.end_process(&node("n2"), &cluster.replica_on("n2").unwrap(), "killed");
+        cluster.run_with_scores([FAILS, 9, 9], 5);
         assert_eq!(cluster.in_sync_record(), Some(record));
     }
 }

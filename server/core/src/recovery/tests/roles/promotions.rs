@@ -125,7 +125,7 @@ fn u6_role_follows_its_address_at_once_unless_the_last_attempt_has_failed() {
 fn u9_forecast_knows_min_ready_and_the_switchover_for_a_follower() {
     let (mut database, mut vip) = (database(3), address());
     let Promotion::Replicas(role) = &mut database.promotion else { unreachable!() };
-    Arc::make_mut(role).promotion = Promotion::Role(RoleRules { min_ready: 2, has_score_command: true });
+    Arc::make_mut(role).promotion = Promotion::Role(RoleRules::new(2, true));
     let mut cluster = Cluster::new(&NODES, vec![database, address()]);
     cluster.run_with_scores([9, 5, 6], 5);
     let successor = |scenario: ForecastScenario| {

@@ -220,7 +220,7 @@ impl Run {
                 let edit = if placement.count == Count::Every { Edit::Put } else { Edit::UpdateInPlace };
                 placement.count = Count::Exactly(count);
                 if let (Some(_), Promotion::Replicas(role)) = (self.confirmed, &mut self.database.promotion) {
-                    let rules = RoleRules { min_ready: count.max(3) - 1, has_score_command: true };
+                    let rules = RoleRules::new(count.max(3) - 1, true);
                     Arc::make_mut(role).promotion = Promotion::Role(rules);
                 }
                 edit(self.database.clone().into())
