@@ -64,10 +64,7 @@ impl SiteState {
                 "{service} may need {needed:?} to stop (`loss_timeout`), but its ticket allows {allowed:?} (`stop_within`)"
             ));
         }
-        let missing = ticket
-            .site_needs
-            .iter()
-            .find(|name| !ServiceName::new(name).is_ok_and(|name| self.ready.contains(&name)))?;
+        let missing = ticket.site_needs.iter().find(|name| !self.ready.contains(name.as_str()))?;
         Some(format!("{missing} is not ready there"))
     }
 }
