@@ -7,6 +7,9 @@ promoted_on() {
     (map(select(.promoted).node_name) | length == 1 and (.[0] | test(\"$2\")))" recovery
 }
 
+# in_sync SERVICE NODE...: succeeds if the cluster has recorded these replicas, and no others, as in sync.
+in_sync() { is "any(.attributes[]; .value | sub(\" score=.*\"; \"\") == \"${*:2}\")" attribute list "quorate-in-sync-$1"; }
+
 promoted_node() { q -o json recovery | jq -er '.recovery.replicas[] | select(.promoted).node_name'; }
 
 # has_roles PRIMARY REPLICA...: asks the resources, through the functions $KIND_is_primary and $KIND_follows.
@@ -52,6 +55,7 @@ writes_on() {
   await has_roles "$1" "${replicas[@]}"
   "${KIND}_write" "$1" "$2"
   for node in n1 n2 n3; do await "${KIND}_has" $node "$2"; done
+  await is 'all(.recovery.replicas[]; .out_of_sync | not)' recovery
 }
 
 stateful_is_primary() { on "$1" grep -x Promoted /run/Stateful-db.state; }
@@ -636,10 +640,14 @@ END
 
 test_failover_that_waits_for_a_maintenance_is_explained() {
   start_cluster
+  echo 1 | tee "$R"/n{1,2,3}.score
   apply <<<"[services.db]
     command = ['sleep', 'infinity']
     placement.instances = 3
-    promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'hostname | tr -d n'], max_lag = '1h' }"
+    promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'cat $R/\$QUORATE_NODE.score'], preferred = ['n3'], max_lag = '1h' }"
+  await in_sync db n1 n2 n3
+  echo 2 | tee "$R"/n{2,3}.score
+  await says 'n1 1, n2 2, n3 2' q service why db
   q maintenance on --node n2 --reason test
   lose n3
   await says 'quorate maintenance off --node n2' q service why db
@@ -749,7 +757,7 @@ test_replica_that_has_missed_writes_waits_for_the_lost_primary() {
   power n2 on
   REPLICAS=2 await promoted_on db n2
   echo 2 >"$R/n1.data"
-  await says 'n1 n2' q attribute list quorate-in-sync-db
+  await in_sync db n1 n2
   lose n2
   REPLICAS=1 await promoted_on db n1
 }

@@ -9,5 +9,5 @@ set_up() {
 services() { sed "s,/usr/lib/postgresql/15/bin,$BIN," "$EXAMPLE/services.toml"; }
 define_services() { services | apply; }
 
-is_settled() { is '[.recovery.replicas[] | select((.score // 0 | tonumber) > 1)] | length == 3' recovery; }
+is_settled() { is '[.recovery.replicas[] | select((.score // 0 | tonumber) > 1 and (.out_of_sync | not))] | length == 3' recovery; }
 switch_over() { q service switchover pg --to "$2" >>"$R/trace"; }

@@ -56,8 +56,14 @@ impl Database {
         vec![db, v1::Service { placement, ..self.fixture.single("vip") }]
     }
 
-    /// Lets two replicas suffice for a promotion.
+    /// Lets two replicas suffice for a promotion. Both reach a score of n1, which then returns to 9.
     async fn allow_failover(&self) {
+        self.set_score("n1", 0);
+        let is_in_sync = |now: &v1::Recovery| {
+            now.replicas.iter().all(|replica| !replica.out_of_sync).then_some(()).ok_or(format!("{:?}", now.replicas))
+        };
+        self.cluster.recovered(&ALL, is_in_sync).await;
+        self.set_score("n1", 9);
         apply(self.cluster.agent("n1"), self.definitions(2)).await.unwrap();
     }
 

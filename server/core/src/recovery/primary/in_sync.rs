@@ -2,7 +2,7 @@
 //! maintenance beside a promoted one, and returns when it has caught up. Scores cannot show what an absent replica has,
 //! so a promotion needs the score of an in-sync replica (P4).
 //!
-//! An attribute records the set and its *watermark*, a score that all of them have reached. One that restarts below it
+//! An attribute records the set and its *watermark*, a score that all of them have reached. One that falls below it
 //! has lost data.
 
 use alloc::{
@@ -60,8 +60,6 @@ impl Watermark {
 pub(super) struct InSyncSet {
     /// Their nodes; empty before the first promotion.
     nodes: BTreeSet<NodeName>,
-    /// The time since which no promoted replica has a current score.
-    unscored_since: Option<Instant>,
     watermark: Watermark,
 }
 
@@ -70,7 +68,7 @@ impl InSyncSet {
         let (nodes, score) = text.split_once(WATERMARK_PREFIX).unwrap_or((text, ""));
         let nodes = nodes.split_whitespace().filter_map(|name| NodeName::new(name).ok()).collect();
         let watermark = Watermark { score: score.parse().unwrap_or_default(), ..<_>::default() };
-        Self { nodes, watermark, ..<_>::default() }
+        Self { nodes, watermark }
     }
 
     fn to_text(&self) -> String {
@@ -109,30 +107,34 @@ impl Primary {
         let score =
             |node: &NodeName| self.score(replicas, rules, node).filter(|score| *score >= 0 && running.contains(node));
         let latest = sources.iter().filter_map(score).min();
-        let unscored_since = latest.is_none().then(|| known.unscored_since.unwrap_or(now));
-        // A primary that hangs can make its replicas restart. They return with its last score.
-        let last = sources.iter().filter_map(|node| self.last_score(replicas, rules, node)).min();
-        let last = last.filter(|last| *last >= 0 && unscored_since.is_some_and(|since| now < since + rules.max_lag));
+        let mut watermark = known.watermark;
+        watermark.score = watermark.score.min(latest.unwrap_or(i64::MAX));
         for &node in &running {
+            // A replica returns only with a score that was read beside it. An earlier one lacks the writes of its absence.
+            let is_recent =
+                |source| self.replica(replicas, source).is_some_and(|state| state.score_peers.contains(node));
+            if known.excludes(node) && (latest.is_none() || !sources.iter().all(is_recent)) {
+                continue;
+            }
             let key = (replicas.clone(), node.clone());
             let mut target = self.roles.lag_targets.get(&key).copied().or(latest.map(LagTarget::new));
-            let verdict = match target.as_mut().zip(latest) {
-                Some((target, latest)) => target.update(now, score(node), latest, rules.max_lag),
-                None => (last.is_some() && score(node) >= last).then_some(true),
-            };
+            let verdict = target
+                .as_mut()
+                .zip(latest)
+                .and_then(|(target, latest)| target.update(now, score(node), latest, rules.max_lag));
             targets.extend(target.map(|target| (key, target)));
-            if !sources.is_empty() && verdict.unwrap_or(!known.excludes(node)) {
+            let has_lost_data = latest.is_some() && score(node).is_some_and(|score| score < watermark.score);
+            if !has_lost_data && verdict.unwrap_or(known.nodes.contains(node)) {
                 nodes.insert(node.clone());
-            } else if verdict == Some(false) && !sources.contains(node) {
+            } else if !sources.contains(node) {
                 nodes.remove(node);
             }
         }
-        let mut watermark = known.watermark;
         match nodes.iter().filter_map(score).min().filter(|_| latest.is_some() && !holders.is_empty()) {
             Some(lowest) => watermark.update(now, lowest),
             None => watermark.next = None,
         }
-        InSyncSet { nodes, unscored_since, watermark }
+        InSyncSet { nodes, watermark }
     }
 
     /// Updates the sets. Runs after placement.
@@ -167,12 +169,28 @@ impl Primary {
         self.in_sync_set(replicas).excludes(node) || self.has_lost_data(replicas, node)
     }
 
-    /// Returns whether an in-sync replica has restarted without its data, as on a new disk or from a snapshot.
+    /// Returns whether an in-sync replica has less data than before, as on a new disk or from a snapshot.
     pub(super) fn has_lost_data(&self, replicas: &ServiceName, node: &NodeName) -> bool {
         let InSyncSet { nodes, watermark, .. } = self.in_sync_set(replicas);
-        let restarted = self.replica(replicas, node).filter(|state| !state.has_seen_holder && !state.was_promoted);
-        nodes.contains(node)
-            && restarted.and_then(|state| state.score).is_some_and(|score| (0..watermark.score).contains(&score))
+        let score = self.replica(replicas, node).filter(|state| !state.was_promoted).and_then(|state| state.score);
+        nodes.contains(node) && score.is_some_and(|score| (0..watermark.score).contains(&score))
+    }
+
+    /// Returns an in-sync node that is ahead of a replica which is out of sync, and has no primary to catch up with.
+    pub(super) fn better_in_sync_node(
+        &self,
+        replicas: &ServiceName,
+        rules: RoleRules,
+        node: &NodeName,
+    ) -> Option<NodeName> {
+        if !self.is_out_of_sync(replicas, node)
+            || self.is_live(&replicas.role())
+            || !self.former_holders(replicas).is_empty()
+        {
+            return None;
+        }
+        let own = self.score(replicas, rules, node);
+        self.in_sync_set(replicas).nodes.into_iter().find(|other| self.score(replicas, rules, other) > own)
     }
 
     /// Returns a node to wait for, preferably the last holder, if none of these replicas with a score is in sync and has

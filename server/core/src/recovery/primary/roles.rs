@@ -220,6 +220,9 @@ impl Primary {
                 own if let Some((_, best)) = unreached.clone().filter(|(best, _)| own < *best && !is_forced(node)) => {
                     Eligibility::Barred(Obstacle::Lag(best))
                 }
+                _ if let Some(best) = self.better_in_sync_node(replicas, rules, node).filter(|_| !is_forced(node)) => {
+                    Eligibility::Barred(Obstacle::Lag(best))
+                }
                 Some(score) if has_enough || is_forced(node) => Eligibility::Score(score),
                 Some(_) => Eligibility::Barred(Obstacle::TooFewReplicas { ready, needed: rules.min_ready }),
             };

@@ -11,6 +11,7 @@ use crate::{
     database::attributes::{Attribute, AttributeKey},
     recovery::{ForecastScenario, ObservedRole, Switchover, instance_path},
     types::service::{Promotion, RoleRules},
+    wire::{SiteState, SiteTicket},
 };
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
@@ -43,10 +44,18 @@ impl Cluster {
     /// Returns a cluster in which n1 is promoted, runs `vip`, and is ahead of the others.
     fn with_role() -> Self {
         let mut cluster = Self::new(&NODES, vec![database(3), address()]);
-        cluster.run_with_scores([9, 5, 5], 5);
+        cluster.start_in_sync([9, 5, 5]);
         assert_eq!(cluster.host("vip").as_deref(), Some("n1"));
         cluster.take_log();
         cluster
+    }
+
+    /// Promotes the best replica, after an earlier run that has left all in sync.
+    fn start_in_sync(&mut self, scores: [i64; 3]) {
+        let record = Some(Attribute { value: NODES.join(" "), machine: 0 });
+        Arc::make_mut(&mut self.catalog).attributes.set(AttributeKey::in_sync(&name("db")), record);
+        self.run_transition();
+        self.run_with_scores(scores, 5);
     }
 
     fn data_nodes(&self) -> Vec<&str> {
@@ -142,4 +151,16 @@ fn u9_restart_that_would_leave_the_role_vacant_is_refused() {
         assert!(matches!(cluster.direct(directive), Err(DirectiveError::RoleObstacle(text)) if text.contains("has 2")));
     }
     assert_eq!(cluster.direct(other), Ok(()));
+}
+
+#[test]
+fn ticket_can_need_a_role() {
+    let slowest = (name("app"), <_>::default());
+    let services = SiteTicket { slowest, problem: None, requires_fencing: false, is_disabled: false };
+    let ticket = Service { site_needs: vec!["db:promoted".into()], ..service("shop", &[]) };
+    for (ready, is_met) in [(name("db"), false), (name("db").role(), true)] {
+        let site =
+            SiteState { ready: [ready].into(), tickets: [(name("shop"), services.clone())].into(), ..<_>::default() };
+        assert_eq!(site.obstacle(&ticket).is_none(), is_met);
+    }
 }

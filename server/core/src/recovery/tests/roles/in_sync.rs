@@ -120,7 +120,7 @@ fn p4_replica_that_restarts_with_less_data_neither_allows_a_promotion_nor_counts
         [(1, [9, 0, 4], "n1"), (1, [9, 0, 9], "n3"), (2, [9, 0, 9], "n1"), (2, [0, 0, 4], "n3")]
     {
         let mut cluster = Cluster::new(&NODES, vec![database_with_min_ready(min_ready)]);
-        cluster.run_with_scores([9, 5, 5], 5);
+        cluster.start_in_sync([9, 5, 5]);
         assert_eq!(cluster.take_promotions(), ["n1"]);
         cluster.kill_node("n1");
         power_failure(&mut cluster);
@@ -157,12 +157,41 @@ fn p4_slow_replica_falls_out_of_sync_despite_crashes_of_its_primary_and_transiti
 }
 
 #[test]
-fn replica_that_restarts_beside_a_primary_without_a_score_returns_only_while_the_last_one_is_recent() {
-    for (seconds, record) in [(5, "n1 n2 n3"), (25, "n1 n3")] {
-        let mut cluster = Cluster::with_role();
-        cluster.run_with_scores([FAILS, 9, 9], seconds);
-        cluster.end_process(&node("n2"), &cluster.replica_on("n2").unwrap(), "killed");
-        cluster.run_with_scores([FAILS, 9, 9], 5);
+fn p4_restarted_replica_must_reach_a_score_from_after_its_return() {
+    let mut cluster = Cluster::with_role();
+    let slot = cluster.replica_on("n2").unwrap();
+    cluster.end_process(&node("n2"), &slot, "killed");
+    cluster.advance(3000);
+    cluster.report_fact(&node("n2"), &slot, ProcessEventKind::Score(Some(9)));
+    for (holder_score, record) in [(FAILS, "n1 n3"), (20, "n1 n3"), (9, "n1 n2 n3")] {
+        cluster.run_with_scores([holder_score, 9, 9], 2);
         assert_eq!(cluster.in_sync_record(), Some(record));
     }
+}
+
+#[test]
+fn p4_first_promotion_leaves_out_replicas_with_less_data() {
+    let mut cluster = Cluster::new(&NODES, vec![database(3)]);
+    cluster.run_with_scores([9, 0, 9], 5);
+    assert_eq!(cluster.in_sync_record(), Some("n1 n3"));
+}
+
+#[test]
+fn p4_replica_that_has_lost_data_stays_out_of_sync_after_the_next_promotion() {
+    let mut cluster = Cluster::with_role();
+    power_failure(&mut cluster);
+    cluster.run_with_scores([9, 0, 5], 8);
+    assert_eq!(cluster.in_sync_record(), Some("n1 n3"));
+}
+
+#[test]
+fn p4_outdated_replica_waits_while_the_in_sync_one_fails_to_promote() {
+    let mut cluster = Cluster::with_outdated_replicas();
+    cluster.run_with_scores([20, 20, 5], 1);
+    cluster.fails.insert((node("n2"), "db:promoted".into()));
+    cluster.lose("n1");
+    cluster.run_with_scores([20, 20, 5], 60);
+    assert!(cluster.take_promotions().iter().all(|host| host == "n2"));
+    let request = Switchover { service: name("db"), from: None, to: Some(node("n3")), is_forced: false };
+    assert!(cluster.direct(Directive::SwitchOver(request)).is_err());
 }

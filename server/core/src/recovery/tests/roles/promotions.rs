@@ -127,7 +127,7 @@ fn u9_forecast_knows_min_ready_and_the_switchover_for_a_follower() {
     let Promotion::Replicas(role) = &mut database.promotion else { unreachable!() };
     Arc::make_mut(role).promotion = Promotion::Role(RoleRules::new(2, true));
     let mut cluster = Cluster::new(&NODES, vec![database, address()]);
-    cluster.run_with_scores([9, 5, 6], 5);
+    cluster.start_in_sync([9, 5, 6]);
     let successor = |scenario: ForecastScenario| {
         let changes = cluster.nodes[&cluster.primary()].forecast(&scenario).unwrap();
         changes.into_iter().find(|change| change.slot.service.is_role()).unwrap().to

@@ -113,7 +113,7 @@ impl Run {
         let (mut disk, database) = (service("disk", &[]), Service { requires: vec![name("disk")], ..database(3) });
         disk.placement.count = Count::Every;
         let mut cluster = Cluster::new(&NODES, vec![disk, database.clone(), address()]);
-        cluster.run_with_scores([9, 5, 5], 5);
+        cluster.start_in_sync([9, 5, 5]);
         cluster.add_spare();
         cluster.take_log();
         Self {
