@@ -34,7 +34,7 @@ pub fn down_services(endpoint: &str, defined: &[v1::DefinedService], recovery: &
         let text = format!("{} fail or have no suitable node", plural(more, "other service"));
         problems.push(problem(ProblemKind::Service, text, [], "service list", endpoint));
     }
-    let without_successor = statuses
+    let mut without_successor = statuses
         .iter()
         .filter(|entry| {
             entry.is_running() || entry.rollout.is_some() || matches!(entry.state(), "degraded" | "starting")
@@ -46,7 +46,11 @@ pub fn down_services(endpoint: &str, defined: &[v1::DefinedService], recovery: &
             let text = cause.into_iter().chain(role.missing_in_sync_replica()).reduce(|a, b| format!("{a}; {b}"))?;
             Some(problem(ProblemKind::Service, escape(&text), entry.nodes(), &command, endpoint))
         });
-    problems.extend(without_successor.take(MAX_LISTED));
+    problems.extend(without_successor.by_ref().take(MAX_LISTED));
+    if let more @ 1.. = without_successor.count() {
+        let text = format!("{} may not fail over either", plural(more, "other role"));
+        problems.push(problem(ProblemKind::Service, text, [], "recovery", endpoint));
+    }
     problems
 }
 

@@ -77,7 +77,7 @@ impl<'a> Converter<'a> {
                     pair.refuse("a file cannot say this: run `quorate maintenance on --node NODE` before `apply`");
                     self.properties.inactive = Some(format!("the node {} is in maintenance", node.name));
                 }
-                _ if name.starts_with("master-") => pair.change("not needed: the resource agent sets its score again"),
+                _ if name.starts_with("master-") => pair.change("left out: most resource agents set their scores again; pgsqlms needs promoted.score, or `quorate attribute set`, if all copies have stopped as standbys"),
                 _ if is_secret(name) => pair.refuse("this may be a secret, and all members can read labels"),
                 _ if is_label(name, value) && node.labels.len() < MAX_LABELS => {
                     node.labels.insert(name.to_owned(), value.to_owned());
