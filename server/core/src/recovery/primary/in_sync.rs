@@ -1,6 +1,6 @@
-//! The in-sync replicas of a role with a score command. A replica leaves the set when it ends, lags or enters
-//! maintenance beside a promoted one, and returns when it has caught up. Scores cannot show what an absent replica has,
-//! so a promotion needs the score of an in-sync replica (P4).
+//! The in-sync replicas of a role with a score command. A replica leaves the set when it ends or lags beside a promoted
+//! one, or when either is in maintenance. It returns when it has caught up. Scores cannot show what an absent replica
+//! has, so a promotion needs the score of an in-sync replica (P4).
 //!
 //! An attribute records the set and its *watermark*, a score that all of them have reached. One that falls below it
 //! has lost data.
@@ -89,6 +89,12 @@ impl Primary {
         })
     }
 
+    /// Returns the nodes whose replicas may accept writes, which begins before the end of a promotion.
+    fn writing_nodes(&self, role: &ServiceName) -> BTreeSet<NodeName> {
+        let starting = self.units_in(role, &[UnitState::Starting]).filter(|(unit, _)| !unit.safety.is_stray);
+        starting.map(|(_, node)| node.clone()).chain(self.promoted_nodes(role)).collect()
+    }
+
     /// Returns the set that follows from the reports, and adds the targets of its replicas.
     fn next_in_sync_set(
         &self,
@@ -97,11 +103,15 @@ impl Primary {
         rules: RoleRules,
         targets: &mut LagTargets,
     ) -> InSyncSet {
-        let (known, holders) = (self.in_sync_set(replicas), self.promoted_nodes(&replicas.role()));
+        let (known, holders) = (self.in_sync_set(replicas), self.writing_nodes(&replicas.role()));
         let (mut nodes, sources) = match holders.is_empty() {
             true => (known.nodes.clone(), self.former_holders(replicas)),
             false => (holders.clone(), holders.clone()),
         };
+        // No score is read in maintenance, so any lag would go unnoticed.
+        if !holders.is_empty() && holders.iter().all(|node| self.catalog.is_maintained(replicas, node)) {
+            return InSyncSet { nodes, ..known };
+        }
         let running = self.units_in(replicas, &[UnitState::Ready]).filter(|(unit, _)| !unit.in_maintenance);
         let running: BTreeSet<_> = running.map(|(_, node)| node).collect();
         let score =

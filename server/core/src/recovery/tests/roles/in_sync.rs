@@ -195,3 +195,22 @@ fn p4_outdated_replica_waits_while_the_in_sync_one_fails_to_promote() {
     let request = Switchover { service: name("db"), from: None, to: Some(node("n3")), is_forced: false };
     assert!(cluster.direct(Directive::SwitchOver(request)).is_err());
 }
+
+#[test]
+fn p4_no_replica_is_in_sync_with_a_primary_in_maintenance() {
+    let mut cluster = Cluster::with_role();
+    for (reason, record) in [(Some(String::new()), "n1"), (None, "n1 n2")] {
+        cluster.edit(vec![Edit::Maintain(Scope::Node(node("n1")), reason)]);
+        cluster.run_with_scores([9, 9, 5], 2);
+        assert_eq!(cluster.in_sync_record(), Some(record));
+    }
+}
+
+#[test]
+fn p4_lost_primary_is_out_of_sync_once_the_next_promotion_begins() {
+    let mut cluster = Cluster::with_role();
+    cluster.hangs.insert((node("n2"), "db:promoted".into()));
+    cluster.lose("n1");
+    cluster.run_with_scores([9, 9, 5], 5);
+    assert_eq!((cluster.in_sync_record(), cluster.host("vip")), (Some("n2 n3"), None));
+}
