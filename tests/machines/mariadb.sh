@@ -99,7 +99,7 @@ database_test_mariadb_with_gtids_skips_no_write() {
   mariadb n1 'stop slave sql_thread'
   mariadb_write n2 4
   await mariadb_has n3 4
-  await is '[.recovery.replicas[].score | tonumber] | .[0] + 1 == .[2]' recovery
+  await is '[.recovery.replicas[].score | tonumber] | .[0] == .[1] and .[0] + 1 == .[2]' recovery
 
   # A lost primary with more transactions than its successor neither replicates nor has a score.
   for node in n1 n3; do mariadb $node 'stop slave'; done
