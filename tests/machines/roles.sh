@@ -761,3 +761,24 @@ test_replica_that_has_missed_writes_waits_for_the_lost_primary() {
   lose n2
   REPLICAS=1 await promoted_on db n1
 }
+
+test_agent_that_stops_hands_over_to_an_outdated_replica_only_if_it_catches_up() {
+  echo 2 >"$R/n2.data" && echo 1 >"$R/n1.data"
+  start_cluster
+  apply <<<"[services.db]
+    command = ['sleep', '9999']
+    placement = { instances = 2, preferred = ['n1', 'n2'] }
+    promoted.promote = ['true']
+    promoted.demote = ['sh', '-c', '[ ! -e $R/replicates ] || cp $R/n2.data $R/n1.data']
+    promoted.score = ['sh', '-c', 'cat $R/\$QUORATE_NODE.data']"
+  await in_sync db n2
+  signal_agent n2 TERM
+  await test -e "$R/n2.exit"
+  await says 'may lack data of the one on n2' q service why db
+
+  start_agent n2
+  REPLICAS=2 await promoted_on db n2
+  touch "$R/replicates"
+  signal_agent n2 TERM
+  REPLICAS=1 await promoted_on db n1
+}

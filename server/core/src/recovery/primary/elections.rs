@@ -220,7 +220,10 @@ impl Primary {
             RoleOrders {
                 active: election.map_or_else(|| self.active_nodes(name), |election| election.active.clone()),
                 promoted: self.promoted_nodes(&name.role()),
-                election: election.map(|election| election.order.clone()),
+                election: election.map(|RunningElection { order, .. }| Election {
+                    is_won: order.is_won && self.is_in_sync_set_recorded(name),
+                    ..order.clone()
+                }),
             }
         };
         units
@@ -237,6 +240,8 @@ impl Primary {
         let election = self.roles.elections.get(replicas).filter(|election| election.order.candidate == *node)?;
         if !election.order.is_won && self.roles.switchovers.contains_key(slot) && self.is_behind(election) {
             return Some("it catches up with another replica".into());
+        } else if election.order.is_won && !self.is_in_sync_set_recorded(replicas) {
+            return Some("the voters have yet to record its election".into());
         }
         let is_pending =
             |node: &&NodeName| self.replica(replicas, node).is_none_or(|of| !of.has_finished(&election.order));

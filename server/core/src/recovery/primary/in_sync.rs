@@ -84,15 +84,25 @@ impl InSyncSet {
 impl Primary {
     /// Returns the set of the last evaluation, or else of an earlier primary.
     fn in_sync_set(&self, replicas: &ServiceName) -> InSyncSet {
-        self.roles.in_sync.get(replicas).cloned().unwrap_or_else(|| {
-            InSyncSet::parse(self.catalog.attributes.value(&AttributeKey::in_sync(replicas)).unwrap_or_default())
-        })
+        self.roles.in_sync.get(replicas).cloned().unwrap_or_else(|| self.recorded_in_sync_set(replicas))
     }
 
-    /// Returns the nodes whose replicas may accept writes, which begins before the end of a promotion.
-    fn writing_nodes(&self, role: &ServiceName) -> BTreeSet<NodeName> {
-        let starting = self.units_in(role, &[UnitState::Starting]).filter(|(unit, _)| !unit.safety.is_stray);
-        starting.map(|(_, node)| node.clone()).chain(self.promoted_nodes(role)).collect()
+    fn recorded_in_sync_set(&self, replicas: &ServiceName) -> InSyncSet {
+        InSyncSet::parse(self.catalog.attributes.value(&AttributeKey::in_sync(replicas)).unwrap_or_default())
+    }
+
+    /// Returns whether the attribute has the current nodes. A promotion waits for that, since its node may be lost
+    /// with its first write.
+    pub(super) fn is_in_sync_set_recorded(&self, replicas: &ServiceName) -> bool {
+        self.in_sync_set(replicas).nodes == self.recorded_in_sync_set(replicas).nodes
+    }
+
+    /// Returns the nodes whose replicas may accept writes, from the end of their election on.
+    fn writing_nodes(&self, replicas: &ServiceName) -> BTreeSet<NodeName> {
+        let (role, election) = (replicas.role(), self.roles.elections.get(replicas).map(|election| &election.order));
+        let winner = election.filter(|order| order.is_won).map(|order| &order.candidate);
+        let starting = self.units_in(&role, &[UnitState::Starting]).filter(|(unit, _)| !unit.safety.is_stray);
+        starting.map(|(_, node)| node).chain(winner).cloned().chain(self.promoted_nodes(&role)).collect()
     }
 
     /// Returns the set that follows from the reports, and adds the targets of its replicas.
@@ -103,7 +113,7 @@ impl Primary {
         rules: RoleRules,
         targets: &mut LagTargets,
     ) -> InSyncSet {
-        let (known, holders) = (self.in_sync_set(replicas), self.writing_nodes(&replicas.role()));
+        let (known, holders) = (self.in_sync_set(replicas), self.writing_nodes(replicas));
         let (mut nodes, sources) = match holders.is_empty() {
             true => (known.nodes.clone(), self.former_holders(replicas)),
             false => (holders.clone(), holders.clone()),
@@ -204,9 +214,11 @@ impl Primary {
     }
 
     /// Returns a node to wait for, preferably the last holder, if none of these replicas with a score is in sync and has
-    /// its data. A node that leaves does not count, since it cannot wait for a successor.
+    /// its data. A node that leaves counts only while its successor has time to catch up.
     pub(super) fn missing_in_sync_node(&self, replicas: &ServiceName, ready: &BTreeSet<&NodeName>) -> Option<NodeName> {
-        let is_present = |node: &NodeName| ready.contains(node) && !self.must_evacuate(&self.members[node]);
+        let is_overdue = self.roles.elections.get(replicas).is_some_and(|election| election.is_overdue);
+        let is_present =
+            |node: &NodeName| ready.contains(node) && !(is_overdue && self.must_evacuate(&self.members[node]));
         let has_data = |node| !self.is_reinstalled(replicas, node) && !self.has_lost_data(replicas, node);
         let nodes = self.in_sync_set(replicas).nodes;
         if nodes.is_empty() || nodes.iter().any(|node| is_present(node) && has_data(node)) {

@@ -74,19 +74,24 @@ impl Cluster {
         slots.find(|slot| slot.service == name("db")).cloned()
     }
 
-    /// Advances time, while the replicas report these scores and answer their notifications.
+    /// Lets the replicas report these scores, and answer their notifications.
+    fn report_scores(&mut self, scores: [i64; 3]) {
+        for (host, score) in NODES.into_iter().zip(scores).chain([("n4", 0)]) {
+            if let Some(slot) = self.replica_on(host) {
+                self.report_fact(&node(host), &slot, ProcessEventKind::Score((score != FAILS).then_some(score)));
+            }
+        }
+        for unit in core::mem::take(&mut self.notifications) {
+            if self.running.contains_key(&unit) {
+                self.report_fact(&unit.0, &unit.1, ProcessEventKind::Notified);
+            }
+        }
+    }
+
+    /// Advances time, while the replicas report these scores.
     fn run_with_scores(&mut self, scores: [i64; 3], seconds: u32) {
         for _ in 0..seconds * 10 {
-            for (host, score) in NODES.into_iter().zip(scores).chain([("n4", 0)]) {
-                if let Some(slot) = self.replica_on(host) {
-                    self.report_fact(&node(host), &slot, ProcessEventKind::Score((score != FAILS).then_some(score)));
-                }
-            }
-            for unit in core::mem::take(&mut self.notifications) {
-                if self.running.contains_key(&unit) {
-                    self.report_fact(&unit.0, &unit.1, ProcessEventKind::Notified);
-                }
-            }
+            self.report_scores(scores);
             self.write_record();
             self.advance(100);
             self.with_node(&self.primary(), |recovery, now, out| {

@@ -214,3 +214,17 @@ fn p4_lost_primary_is_out_of_sync_once_the_next_promotion_begins() {
     cluster.run_with_scores([9, 9, 5], 5);
     assert_eq!((cluster.in_sync_record(), cluster.host("vip")), (Some("n2 n3"), None));
 }
+
+#[test]
+fn p4_promotion_waits_for_the_record_without_the_lost_primary() {
+    let mut cluster = Cluster::with_role();
+    cluster.lose("n1");
+    for _ in 0..100 {
+        cluster.report_scores([9, 9, 5]);
+        cluster.advance(100);
+    }
+    assert!(cluster.take_promotions().is_empty());
+    cluster.write_record();
+    assert_eq!(cluster.in_sync_record(), Some("n2 n3"));
+    assert_eq!(cluster.take_promotions(), ["n2"]);
+}
