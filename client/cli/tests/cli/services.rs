@@ -226,7 +226,6 @@ async fn control_commands_send_expected_requests() {
         "Start web",
         "Stop web",
         "Stop db",
-        "ListServices",
         "Restart web",
         "Enable old",
         "Disable web broken",

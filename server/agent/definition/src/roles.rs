@@ -60,7 +60,8 @@ fn min_ready(from: &v1::Service, promoted: &v1::Promotion) -> u32 {
 
 /// Returns `max_lag`, or its default. Scores are read at different times, so it must span several intervals.
 fn max_lag(promoted: &v1::Promotion) -> Result<Duration, FieldError> {
-    let least = duration_or("promoted.interval", promoted.interval.as_ref(), DEFAULT_INTERVAL)?.saturating_mul(3);
+    let least = duration_or("promoted.interval", promoted.interval.as_ref(), DEFAULT_INTERVAL)?
+        .saturating_mul(RoleRules::MIN_LAG_INTERVALS);
     let lag = duration_or("promoted.max_lag", promoted.max_lag.as_ref(), RoleRules::DEFAULT_MAX_LAG.max(least))?;
     refuse_first(&[
         ("promoted.max_lag", promoted.score.is_empty() && promoted.max_lag.is_some(), "it needs `score`"),

@@ -1,7 +1,7 @@
 //! Attributes: small values that resource agents share, such as their promotion scores. An attribute belongs to the
 //! cluster or to a node. That of a node lasts for ever, or until its machine boots again.
 
-use alloc::{collections::BTreeMap, format, string::String, sync::Arc};
+use alloc::{collections::BTreeMap, format, string::String, sync::Arc, vec::Vec};
 
 use crate::types::{NodeName, ServiceName};
 
@@ -11,6 +11,8 @@ pub const MAX_TOTAL_BYTES: usize = 1024 * 1024;
 pub const MAX_NAME_BYTES: usize = 256;
 /// Maximum size of a value, in bytes.
 pub const MAX_VALUE_BYTES: usize = 4096;
+/// Precedes the score that all in-sync replicas have reached, after their nodes.
+pub(crate) const WATERMARK_PREFIX: &str = "score=";
 /// Size of an attribute without its name and its value. It covers the name of a node.
 const OVERHEAD_BYTES: usize = 96;
 /// The score that resource agents write as `INFINITY`.
@@ -124,6 +126,24 @@ impl Attributes {
             "-INFINITY" => Some(-INFINITY),
             number => number.parse().ok(),
         }
+    }
+
+    /// Returns the attributes after a restore of these services. They describe the present state of replicas, so those
+    /// of a backup only fill an empty store.
+    #[must_use]
+    pub fn after_restore<'a>(&self, backup: &Self, services: impl Iterator<Item = &'a ServiceName>) -> Self {
+        let mut restored = if self.0.is_empty() { backup } else { self }.clone();
+        for service in services {
+            let key = AttributeKey::in_sync(service);
+            if self.value(&key).is_none() && backup.value(&key).is_some() {
+                // Any replica may have run alone since. None has this score, so a promotion waits for all (P4).
+                let nodes = backup.value(&AttributeKey::data_nodes(service)).unwrap_or_default();
+                let names = Vec::from_iter(nodes.split([' ', '=']).step_by(2)).join(" ");
+                restored
+                    .set(key, Some(Attribute { value: format!("{names} {WATERMARK_PREFIX}{}", i64::MAX), machine: 0 }));
+            }
+        }
+        restored
     }
 
     /// Deletes the promotion scores of a service. Its data outlasts it, so its records stay while there is room.

@@ -173,8 +173,7 @@ impl Catalog {
     /// version, since versions may have been used twice.
     pub fn restore(&mut self, backup: &Self) {
         let disabled = self.disable_unlocated_replicas(backup);
-        // Attributes describe the present state of replicas, so those of a backup only fill an empty store.
-        let attributes = if self.attributes == Attributes::default() { backup } else { &*self }.attributes.clone();
+        let attributes = self.attributes.after_restore(&backup.attributes, backup.services.keys());
         let Self { revision, mut services, finished, unsupervised, ticket_origins: origins, mut fencing, .. } =
             core::mem::take(self);
         // The devices of a backup may describe old cabling and switch the wrong machines, so current devices are kept.

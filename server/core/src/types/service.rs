@@ -144,8 +144,10 @@ pub struct RoleRules {
 impl RoleRules {
     /// The default of `max_lag`.
     pub const DEFAULT_MAX_LAG: Duration = Duration::from_secs(20);
+    /// Number of runs of the score command that `max_lag` spans at least.
+    pub const MIN_LAG_INTERVALS: u32 = 3;
 
-    /// Returns rules with that default.
+    /// Returns rules with the default `max_lag`.
     #[must_use]
     pub const fn new(min_ready: u32, has_score_command: bool) -> Self {
         Self { min_ready, has_score_command, max_lag: Self::DEFAULT_MAX_LAG }

@@ -19,7 +19,7 @@ use super::{
 use crate::{
     database::{
         ChangeKind,
-        attributes::{Attribute, AttributeKey},
+        attributes::{Attribute, AttributeKey, WATERMARK_PREFIX},
     },
     types::{Duration, Instant, NodeName, ServiceName, service::RoleRules},
     wire::UnitState,
@@ -29,7 +29,6 @@ use crate::{
 const MIN_WATERMARK_AGE: Duration = Duration::from_secs(3);
 /// Limit of that age, which doubles with each change: each one is a write of the voters.
 const MAX_WATERMARK_AGE: Duration = Duration::from_secs(60);
-const WATERMARK_PREFIX: &str = "score=";
 
 /// A score that all in-sync replicas have had for a while.
 #[derive(Clone, Copy, Hash, Debug, Default)]
@@ -137,11 +136,15 @@ impl Primary {
                 continue;
             }
             let key = (replicas.clone(), node.clone());
-            let mut target = self.roles.lag_targets.get(&key).copied().or(latest.map(LagTarget::new));
+            let target = self.roles.lag_targets.get(&key).copied();
+            // The replica may have used up its time under another primary.
+            let is_unknown = target.is_none() && !self.roles.in_sync.contains_key(replicas);
+            let max_lag = if is_unknown { rules.max_lag / RoleRules::MIN_LAG_INTERVALS } else { rules.max_lag };
+            let mut target = target.or(latest.map(LagTarget::new));
             let verdict = target
                 .as_mut()
                 .zip(latest)
-                .and_then(|(target, latest)| target.update(now, score(node), latest, rules.max_lag));
+                .and_then(|(target, latest)| target.update(now, score(node), latest, max_lag));
             targets.extend(target.map(|target| (key, target)));
             let has_lost_data = latest.is_some() && score(node).is_some_and(|score| score < watermark.score);
             if !has_lost_data && verdict.unwrap_or(known.nodes.contains(node)) {

@@ -30,7 +30,7 @@ impl LagTarget {
             *self = Self::new(latest);
         }
         if own < Some(latest) {
-            self.deadline.get_or_insert(now + max_lag);
+            self.deadline = self.deadline.into_iter().chain([now + max_lag]).min();
         }
         is_over.then_some(is_reached)
     }

@@ -228,3 +228,38 @@ fn p4_promotion_waits_for_the_record_without_the_lost_primary() {
     assert_eq!(cluster.in_sync_record(), Some("n2 n3"));
     assert_eq!(cluster.take_promotions(), ["n2"]);
 }
+
+#[test]
+fn p4_promotion_after_a_restore_waits_for_all_nodes_of_the_backup() {
+    let backup = Cluster::with_role().catalog;
+    let mut cluster = Cluster::new(&NODES, vec![]);
+    Arc::make_mut(&mut cluster.catalog).restore(&backup);
+    cluster.lose("n3");
+    cluster.edit(vec![Edit::SetIntent(name("db"), None)]);
+    cluster.run_with_scores([9, 9, 20], 20);
+    cluster.boot("n3");
+    cluster.run_with_scores([9, 9, 20], 10);
+    assert_eq!(cluster.take_promotions(), ["n3"]);
+    assert_eq!(cluster.in_sync_record(), Some("n3"));
+}
+
+#[test]
+fn p4_lower_max_lag_applies_to_a_replica_that_lags_already() {
+    let (mut cluster, mut database) = (Cluster::with_role(), database(3));
+    let Promotion::Replicas(role) = &mut database.promotion else { unreachable!() };
+    Arc::make_mut(role).promotion =
+        Promotion::Role(RoleRules { max_lag: RoleRules::DEFAULT_MAX_LAG / 10, ..RoleRules::new(1, true) });
+    cluster.edit(vec![Edit::UpdateInPlace(database.into())]);
+    cluster.run_with_scores([9, 9, 5], 3);
+    assert_eq!(cluster.in_sync_record(), Some("n1 n2"));
+}
+
+#[test]
+fn p4_another_leader_does_not_begin_max_lag_again() {
+    let mut cluster = Cluster::new(&NODES, vec![database(3)]);
+    cluster.start_in_sync([9, 5, 10]);
+    assert_eq!(cluster.primary(), node("n1"));
+    cluster.lose("n1");
+    cluster.run_with_scores([9, 5, 10], 8);
+    assert_eq!(cluster.in_sync_record(), Some("n3"));
+}
