@@ -55,7 +55,8 @@ impl Machine {
 
     /// Handles a daemon's notification of its main process. Only a process of the instance is accepted.
     pub(super) fn on_main_process(&mut self, pid: i32) {
-        let is_own = self.processes().iter().any(|stat| stat.pid == pid);
+        // The sender often exits right now. A walk can miss its child while that gets a new parent; the next one finds it.
+        let is_own = (0..3).any(|_| self.processes().iter().any(|stat| stat.pid == pid));
         let Some(job) = self.job.as_mut().filter(|job| job.role == Role::Daemon && is_own && job.pid != pid) else {
             return;
         };
