@@ -256,3 +256,19 @@ database_test_mariadb_replica_runs_on_with_a_full_disk() {
   await says 'Disk is full' q service logs db --node n3
   on n3 timeout 30 "$R/mariadb-role" health
 }
+
+database_test_mariadb_keeps_its_role_after_writes_without_a_binary_log() {
+  local folder=$R/n1.disk/var/lib/mysql
+  mkdir -p "$folder"
+  mount -t tmpfs -o nr_inodes=1000 none "$folder"
+  start_mariadb_example
+  not touch "$folder"/filler{1..1000} 2>/dev/null
+  not mariadb n1 'flush binary logs'
+  rm "$folder"/filler*
+  mariadb_write n1 2
+  await in_sync db n1
+  q service stop db --wait=90s
+  q service start db
+  await mariadb_is_primary n1
+  (($(on n1 "$R/mariadb-role" score) >> 56 == 1))
+}

@@ -339,3 +339,10 @@ slow_test_postgres_from_a_backup_gets_a_new_timeline() {
   await timeline
   ((0x$(timeline) > 0x$before))
 }
+
+database_test_postgres_refuses_to_start_without_a_tablespace() {
+  mkdir -p "$R"/{data/pg_tblspc,tablespace}
+  echo 15 >"$R/data/PG_VERSION"
+  ln -s "$R/tablespace" "$R/data/pg_tblspc/16384"
+  OCF_RESKEY_pgdata=$R/data exits 1 'tablespace .* is empty' "$HERE/../examples/postgres/pg-rewind"
+}
