@@ -782,3 +782,21 @@ test_agent_that_stops_hands_over_to_an_outdated_replica_only_if_it_catches_up() 
   signal_agent n2 TERM
   REPLICAS=1 await promoted_on db n1
 }
+
+test_replica_that_ends_during_a_demotion_is_out_of_sync_and_risky_changes_are_reported() {
+  local service="[services.db]
+    command = ['sleep', '9999']
+    placement.instances = 3"
+  local role="promoted = { promote = ['true'], demote = ['sleep', '9999'], demote_timeout = '1h', score = ['echo', '1'], preferred = ['n1'] }"
+  start_cluster
+  apply <<<"$service"
+  q service stop db --wait=90s
+  printf '%s\n' "$service" "$role" "grace = '60s'" | says 'more than promoted.max_lag' q service apply - --dry-run
+  printf '%s\n' "$service" "$role" | says 'cannot tell an outdated copy' q service apply - --yes
+  q service start db --wait=90s
+  await in_sync db n1 n2 n3
+  q service switchover db --to n2
+  await says 'is being demoted' q service why db
+  lose n3
+  await in_sync db n1 n2
+}

@@ -286,6 +286,8 @@ impl Run {
             }
             // A replica with a negative score does not count for `min_ready`.
             3 if promoted.len() + others.len() > self.rules.min_ready as usize => {
+                // Replicas that have just started need some scores to get in sync.
+                self.world.run_for(SECOND * 5);
                 self.world.roles.replicas[holder].is_barred = true;
                 self.expect("P4", |promoted| !promoted.contains(&holder));
             }

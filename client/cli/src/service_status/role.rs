@@ -32,11 +32,14 @@ pub fn role_token<'a>(replica: &v1::Replica, recovery: &'a v1::Recovery) -> Opti
     recovery.instances.iter().find(is_held)?.token.as_ref()
 }
 
-/// Describes each replicated service that has only one instance outside of these nodes.
+/// Describes each replicated service that has only one in-sync instance outside of these nodes.
 pub fn last_copies(recovery: &v1::Recovery, drained: &[String]) -> Vec<String> {
     let services = recovery.replicas.chunk_by(|a, b| a.service == b.service);
-    let last =
-        services.filter(|all| all.len() > 1 && all.iter().filter(|of| !drained.contains(&of.node_name)).count() == 1);
+    let last = services.filter(|all| {
+        let remaining = Vec::from_iter(all.iter().filter(|of| !drained.contains(&of.node_name)));
+        remaining.len() < all.len()
+            && (remaining.len() == 1 || remaining.iter().filter(|of| !of.out_of_sync).count() == 1)
+    });
     let describe = |all: &[v1::Replica]| {
         format!(
             "the primary of {} loses its last replica: it cannot fail over, and synchronous replication confirms no writes",

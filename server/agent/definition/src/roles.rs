@@ -59,7 +59,7 @@ fn min_ready(from: &v1::Service, promoted: &v1::Promotion) -> u32 {
 }
 
 /// Returns `max_lag`, or its default. Scores are read at different times, so it must span several intervals.
-fn max_lag(promoted: &v1::Promotion) -> Result<Duration, FieldError> {
+pub(super) fn max_lag(promoted: &v1::Promotion) -> Result<Duration, FieldError> {
     let least = duration_or("promoted.interval", promoted.interval.as_ref(), DEFAULT_INTERVAL)?
         .saturating_mul(RoleRules::MIN_LAG_INTERVALS);
     let lag = duration_or("promoted.max_lag", promoted.max_lag.as_ref(), RoleRules::DEFAULT_MAX_LAG.max(least))?;

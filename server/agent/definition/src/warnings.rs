@@ -2,7 +2,7 @@
 
 use quorate_proto::v1::{self, placement::Count, readiness, service::Kind};
 
-use super::ocf;
+use super::{ocf, roles::max_lag};
 
 /// Returns a warning for each key without effect, and for a role that can lose data or cannot fail over.
 #[must_use]
@@ -48,8 +48,18 @@ pub fn warnings(from: &v1::Service) -> Vec<String> {
     unused
         .chain(data_loss(from))
         .chain(min_ready_warning(from))
+        .chain(grace_warning(from))
         .map(|text| format!("service {}: {text}", from.name))
         .collect()
+}
+
+/// Returns a warning if a primary may write alone for longer than `max_lag`. Without quorum, nobody can record that.
+fn grace_warning(from: &v1::Service) -> Option<String> {
+    let promoted = from.promoted.as_ref().filter(|promoted| !promoted.score.is_empty())?;
+    let grace = std::time::Duration::try_from(from.grace?).ok()?;
+    (grace > max_lag(promoted).ok()?).then(|| {
+        format!("a failover can lose the writes of its grace of {grace:?}, which is more than promoted.max_lag")
+    })
 }
 
 fn min_ready_warning(from: &v1::Service) -> Option<String> {

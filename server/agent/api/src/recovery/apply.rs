@@ -27,8 +27,9 @@ use quorate_proto::{
 use super::{
     ApiError, MAX_ATTEMPTS, RecoveryRpc, rights,
     safeguards::{
-        fence_wait_warnings, fencing_warning, group_warning, growth_warning, inheritance_warning, loss_timeout_warning,
-        preference_warning, replica_warning, rolling_warning, shrink_warning, stop_timeout_warning, ticket_warning,
+        fence_wait_warnings, fencing_warning, first_score_warning, group_warning, growth_warning, inheritance_warning,
+        loss_timeout_warning, preference_warning, replica_warning, rolling_warning, shrink_warning,
+        stop_timeout_warning, ticket_warning,
     },
 };
 
@@ -88,6 +89,7 @@ impl RecoveryRpc {
                 stop_timeout_warning,
                 loss_timeout_warning,
                 replica_warning,
+                first_score_warning,
                 growth_warning,
                 inheritance_warning,
             ] {

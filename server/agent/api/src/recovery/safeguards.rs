@@ -253,6 +253,17 @@ pub(super) fn growth_warning(before: &Catalog, _: &Catalog, service: &Service) -
     })
 }
 
+/// Returns a warning if a stopped service gets its first score command. Nobody has recorded which replicas are in sync.
+pub(super) fn first_score_warning(before: &Catalog, _: &Catalog, service: &Service) -> Option<String> {
+    let has_score = |service: &Service| {
+        service.role().and_then(|role| role.as_role()).is_some_and(|(_, rules)| rules.has_score_command)
+    };
+    let name = &service.name;
+    (has_score(service) && !has_score(before.services.get(name)?) && !before.is_wanted(name)).then(|| {
+        format!("service {name}: its first promotion cannot tell an outdated copy; start it only while all its nodes are present")
+    })
+}
+
 /// Returns a warning if a new service with a role takes over the records of a removed one.
 pub(super) fn inheritance_warning(before: &Catalog, _: &Catalog, service: &Service) -> Option<String> {
     let name = &service.name;

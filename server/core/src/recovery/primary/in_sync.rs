@@ -60,6 +60,8 @@ pub(super) struct InSyncSet {
     /// Their nodes; empty before the first promotion.
     nodes: BTreeSet<NodeName>,
     watermark: Watermark,
+    /// The time at which a promotion that is under way has taken `max_lag`.
+    promotion_deadline: Option<Instant>,
 }
 
 impl InSyncSet {
@@ -67,7 +69,7 @@ impl InSyncSet {
         let (nodes, score) = text.split_once(WATERMARK_PREFIX).unwrap_or((text, ""));
         let nodes = nodes.split_whitespace().filter_map(|name| NodeName::new(name).ok()).collect();
         let watermark = Watermark { score: score.parse().unwrap_or_default(), ..<_>::default() };
-        Self { nodes, watermark }
+        Self { nodes, watermark, promotion_deadline: None }
     }
 
     fn to_text(&self) -> String {
@@ -96,12 +98,13 @@ impl Primary {
         self.in_sync_set(replicas).nodes == self.recorded_in_sync_set(replicas).nodes
     }
 
-    /// Returns the nodes whose replicas may accept writes, from the end of their election on.
+    /// Returns the nodes whose replicas may accept writes, from the end of their election to that of their demotion.
     fn writing_nodes(&self, replicas: &ServiceName) -> BTreeSet<NodeName> {
         let (role, election) = (replicas.role(), self.roles.elections.get(replicas).map(|election| &election.order));
         let winner = election.filter(|order| order.is_won).map(|order| &order.candidate);
-        let starting = self.units_in(&role, &[UnitState::Starting]).filter(|(unit, _)| !unit.safety.is_stray);
-        starting.map(|(_, node)| node).chain(winner).cloned().chain(self.promoted_nodes(&role)).collect()
+        let changing =
+            self.units_in(&role, &[UnitState::Starting, UnitState::Stopping]).filter(|(unit, _)| !unit.safety.is_stray);
+        changing.map(|(_, node)| node).chain(winner).cloned().chain(self.promoted_nodes(&role)).collect()
     }
 
     /// Returns the set that follows from the reports, and adds the targets of its replicas.
@@ -117,9 +120,14 @@ impl Primary {
             true => (known.nodes.clone(), self.former_holders(replicas)),
             false => (holders.clone(), holders.clone()),
         };
-        // No score is read in maintenance, so any lag would go unnoticed.
-        if !holders.is_empty() && holders.iter().all(|node| self.catalog.is_maintained(replicas, node)) {
-            return InSyncSet { nodes, ..known };
+        // No score is read in maintenance or during a promotion, so any lag would go unnoticed.
+        let is_promoting =
+            self.units_in(&replicas.role(), &[UnitState::Starting]).any(|(_, node)| holders.contains(node));
+        let promotion_deadline = is_promoting.then(|| known.promotion_deadline.unwrap_or(now + rules.max_lag));
+        if promotion_deadline.is_some_and(|deadline| deadline <= now)
+            || !holders.is_empty() && holders.iter().all(|node| self.catalog.is_maintained(replicas, node))
+        {
+            return InSyncSet { nodes, promotion_deadline, ..known };
         }
         let running = self.units_in(replicas, &[UnitState::Ready]).filter(|(unit, _)| !unit.in_maintenance);
         let running: BTreeSet<_> = running.map(|(_, node)| node).collect();
@@ -157,7 +165,7 @@ impl Primary {
             Some(lowest) => watermark.update(now, lowest),
             None => watermark.next = None,
         }
-        InSyncSet { nodes, watermark }
+        InSyncSet { nodes, watermark, promotion_deadline }
     }
 
     /// Updates the sets. Runs after placement.
@@ -173,7 +181,11 @@ impl Primary {
             self.roles.check_at(now);
         }
         let watermarks = sets.values().filter_map(|set| Some(set.watermark.next?.1));
-        let times = targets.values().filter_map(|target| target.deadline).chain(watermarks);
+        let times = targets
+            .values()
+            .filter_map(|target| target.deadline)
+            .chain(watermarks)
+            .chain(sets.values().filter_map(|set| set.promotion_deadline));
         times.filter(|time| *time > now).for_each(|time| self.roles.check_at(time));
         (self.roles.in_sync, self.roles.lag_targets) = (sets, targets);
     }

@@ -213,6 +213,8 @@ fn p4_lost_primary_is_out_of_sync_once_the_next_promotion_begins() {
     cluster.lose("n1");
     cluster.run_with_scores([9, 9, 5], 5);
     assert_eq!((cluster.in_sync_record(), cluster.host("vip")), (Some("n2 n3"), None));
+    cluster.run_with_scores([9, 9, 9], 20);
+    assert_eq!(cluster.in_sync_record(), Some("n2"), "the score of a long promotion is outdated");
 }
 
 #[test]
