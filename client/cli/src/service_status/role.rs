@@ -32,13 +32,13 @@ pub fn role_token<'a>(replica: &v1::Replica, recovery: &'a v1::Recovery) -> Opti
     recovery.instances.iter().find(is_held)?.token.as_ref()
 }
 
-/// Describes each replicated service that has only one in-sync instance outside of these nodes.
+/// Describes each replicated service that these nodes would leave with one instance, or with one that is in sync.
 pub fn last_copies(recovery: &v1::Recovery, drained: &[String]) -> Vec<String> {
     let services = recovery.replicas.chunk_by(|a, b| a.service == b.service);
     let last = services.filter(|all| {
-        let remaining = Vec::from_iter(all.iter().filter(|of| !drained.contains(&of.node_name)));
-        remaining.len() < all.len()
-            && (remaining.len() == 1 || remaining.iter().filter(|of| !of.out_of_sync).count() == 1)
+        let (leaving, staying): (Vec<_>, Vec<_>) = all.iter().partition(|of| drained.contains(&of.node_name));
+        let in_sync = |replicas: &[&v1::Replica]| replicas.iter().filter(|of| !of.out_of_sync).count();
+        !leaving.is_empty() && staying.len() == 1 || in_sync(&leaving) > 0 && in_sync(&staying) == 1
     });
     let describe = |all: &[v1::Replica]| {
         format!(

@@ -192,6 +192,7 @@ impl<'a> RecoveryGoal<'a> {
         let restarts = instance.wanted
             && matches!(instance.state(), InstanceState::Claiming | InstanceState::Starting | InstanceState::Backoff)
             && instance.tries > 0
+            && (self.dependents.is_empty() || self.dependents.contains(&instance.service))
             && self.ready_before.is_some_and(|services| services.contains(&instance.service));
         let is_target = |(_, _, node)| instance.node_name == node && self.group.contains(&instance.service);
         restarts
