@@ -133,7 +133,8 @@ database_test_mariadb_keeps_writes_across_restarts() {
   await says '3/3 +ready' q service list
 
   # A backup holds the global read lock.
-  await says Slave_Pos mariadb n1 'show slave status'
+  await in_sync db n1 n2 n3
+  await says "^$(on "$(promoted_node)" "$R/mariadb-role" score)$" on n1 "$R/mariadb-role" score
   mariadb n1 'flush tables with read lock; do sleep(3600)' &
   await says 'User sleep' mariadb n1 'show processlist'
   q service switchover db --to n1 --wait=90s

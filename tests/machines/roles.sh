@@ -363,6 +363,8 @@ database_test_redis_script_stamps_only_its_primary() {
   ((score > 0 && score >> 31 <= EPOCHSECONDS + 1))
   on n1 redis-cli rename quorate:time saved
   (($(QUORATE_HAS_ROLE='' role score) >= score))
+  on n1 redis-cli set quorate:time '1 1 0'
+  (($(QUORATE_HAS_ROLE='' role score) >= score))
   on n1 redis-cli rename saved quorate:time
   on n1 redis-cli config set appendonly no rdb-key-save-delay 600000000
   on n1 redis-cli config set appendonly yes
