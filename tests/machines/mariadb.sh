@@ -258,15 +258,29 @@ database_test_mariadb_replica_runs_on_with_a_full_disk() {
   on n3 timeout 30 "$R/mariadb-role" health
 }
 
-database_test_mariadb_keeps_its_role_after_writes_without_a_binary_log() {
-  local folder=$R/n1.disk/var/lib/mysql
+# Starts the example, and makes the server on this node turn its binary log off.
+start_mariadb_without_log() {
+  local folder=$R/$1.disk/var/lib/mysql
   mkdir -p "$folder"
   mount -t tmpfs -o nr_inodes=1000 none "$folder"
   start_mariadb_example
   not touch "$folder"/filler{1..1000} 2>/dev/null
-  not mariadb n1 'flush binary logs'
+  not mariadb "$1" 'flush binary logs'
   rm "$folder"/filler*
   mariadb_write n1 2
+}
+
+database_test_mariadb_replica_without_a_binary_log_applies_nothing_twice() {
+  start_mariadb_without_log n3
+  await says 'needs a new copy' q status
+  await mariadb_has n3 2
+  q service restart db --node n3
+  await says 'readiness.*needs a new copy' q recovery
+  mariadb_has n3 2
+}
+
+database_test_mariadb_keeps_its_role_after_writes_without_a_binary_log() {
+  start_mariadb_without_log n1
   await in_sync db n1
   q service stop db --wait=90s
   q service start db
