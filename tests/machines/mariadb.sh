@@ -287,3 +287,17 @@ database_test_mariadb_keeps_its_role_after_writes_without_a_binary_log() {
   await mariadb_is_primary n1
   (($(on n1 "$R/mariadb-role" score) >> 56 == 1))
 }
+
+database_test_mariadb_notices_deleted_files() {
+  start_mariadb_example
+  lose n1
+  rm "$R"/n1.disk/var/lib/mysql/binary.*
+  AT=n2 REPLICAS=2 await promoted_on db 'n[23]'
+  cable n1 up
+  power n1 on
+  await says 'its binary logs are gone' q service logs db --node n1
+  await mariadb_has n1 1
+
+  rm -r "$R/n3.disk/var/lib/mysql/mysql"
+  await says 'its files in .* are gone' q history
+}
