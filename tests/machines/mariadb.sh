@@ -290,11 +290,10 @@ database_test_mariadb_keeps_its_role_after_writes_without_a_binary_log() {
 
 database_test_mariadb_notices_deleted_files() {
   start_mariadb_example
-  lose n1
+  # After a crash, MariaDB itself may refuse to start without its logs.
+  q drain n1 --reason test --wait=90s
   rm "$R"/n1.disk/var/lib/mysql/binary.*
-  AT=n2 REPLICAS=2 await promoted_on db 'n[23]'
-  cable n1 up
-  power n1 on
+  q undrain n1
   await says 'its binary logs are gone' q service logs db --node n1
   await mariadb_has n1 1
 
