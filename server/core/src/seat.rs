@@ -69,7 +69,7 @@ pub struct SeatState {
     pub log: Option<SavedLog>,
     /// The views, up to the seat's current view.
     pub views: SavedViews,
-    /// The last known addresses of other seats. Nothing depends on them, but the next seat finds its peers sooner.
+    /// The last known addresses of other seats, including lost ones. The seeds of the next seat may not lead to them.
     pub peers: BTreeMap<NodeName, Vec<Address>>,
 }
 
@@ -160,11 +160,12 @@ impl OutputGate {
                 self.awaited_writes.push_back((self.last_write + 1, *number));
             }
         }
-        if core::mem::replace(&mut self.checked_version, node.reports_version()) != node.reports_version() {
+        let checked_version = core::mem::replace(&mut self.checked_version, node.reports_version());
+        if checked_version != node.reports_version() || change.views.is_some() {
             let mut peers = self.peers.clone();
-            peers.extend(node.peers());
             let view = node.view().view;
             peers.retain(|name, _| view.as_ref().is_some_and(|view| view.member(name).is_some()));
+            peers.extend(node.peers());
             if self.peers != peers {
                 self.peers.clone_from(&peers);
                 change.peers = Some(peers);

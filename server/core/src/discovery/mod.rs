@@ -97,6 +97,11 @@ impl Discovery {
         self.lost.remove(peer);
     }
 
+    /// Returns the peers that are searched for, each with its last addresses.
+    pub fn lost_peers(&self) -> impl Iterator<Item = (&NodeName, &[Address])> {
+        self.lost.iter().map(|(peer, lost)| (peer, lost.addresses.as_slice()))
+    }
+
     /// Returns the addresses to dial, from the sources and from lost peers, each with its owner if known. Addresses
     /// without an owner are to be tried a few at a time. Leaves out the addresses of `is_known` peers.
     pub fn targets(&self, is_known: impl Fn(&NodeName) -> bool) -> BTreeMap<Address, Option<NodeName>> {

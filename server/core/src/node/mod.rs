@@ -561,11 +561,15 @@ impl Node {
         let previous = self.channels.gate.on_view(view);
         let previous = previous.iter().flat_map(|previous| &previous.members).map(|member| &member.identity.name);
         for name in previous.filter(|name| view.member(name).is_none()) {
-            if let Some(report) = self.integration.report(name).filter(|report| !report.leaving) {
-                let link = self.links.get(name);
-                let endpoints = link.map_or(&report.endpoints, |link| &link.hello().endpoints);
-                let addresses = endpoints.iter().map(|(_, address)| address.clone()).collect();
-                self.discovery.on_lost(name.clone(), addresses, link.is_some());
+            match self.integration.report(name) {
+                Some(report) if report.leaving => self.discovery.stop_searching(name),
+                Some(report) => {
+                    let link = self.links.get(name);
+                    let endpoints = link.map_or(&report.endpoints, |link| &link.hello().endpoints);
+                    let addresses = endpoints.iter().map(|(_, address)| address.clone()).collect();
+                    self.discovery.on_lost(name.clone(), addresses, link.is_some());
+                }
+                None => {}
             }
             self.changed_nodes.insert(name.clone());
         }

@@ -87,10 +87,11 @@ impl Node {
     pub(super) fn update_targets(&mut self, now: Instant) {
         let (view, _) = self.integration.view();
         let has_reported = |name: &NodeName| view.is_some() && self.integration.report(name).is_some();
-        // In a cluster of clusters a node may resume with a stored view, so it knows a member only after its report.
-        let is_identified = |name: &NodeName| self.settings.seat.is_none() || has_reported(name);
-        let in_view = |name: &NodeName| view.is_some_and(|view| view.member(name).is_some()) && is_identified(name);
-        let is_known = |name: &NodeName| in_view(name) || has_reported(name) || self.integration.is_connected(name);
+        let in_view = |name: &NodeName| view.is_some_and(|view| view.member(name).is_some());
+        // A seat may have moved since its last report, so an unreachable one is searched for at all addresses of its site.
+        let is_known = |name: &NodeName| {
+            self.integration.is_connected(name) || self.settings.seat.is_none() && (in_view(name) || has_reported(name))
+        };
         let mut targets = self.discovery.targets(is_known);
         if targets.values().any(Option::is_none) {
             let reports = self.integration.reports().filter(|report| is_known(&report.origin.name));

@@ -66,7 +66,7 @@ impl Node {
         self.integration.reports_version()
     }
 
-    /// Returns the addresses of the other members of the view.
+    /// Returns the last known addresses of the other members of the view, and of the lost ones.
     #[must_use]
     pub fn peers(&self) -> BTreeMap<NodeName, Vec<Address>> {
         let members = self.integration.members().map(|member| &member.name);
@@ -75,7 +75,8 @@ impl Node {
             let endpoints = &self.integration.report(name)?.endpoints;
             Some((name.clone(), endpoints.iter().map(|(_, address)| address.clone()).collect()))
         };
-        others.filter_map(addresses).collect()
+        let lost = self.discovery.lost_peers().filter(|(name, _)| !self.channels.gate.evicted.contains_key(*name));
+        lost.map(|(name, addresses)| (name.clone(), addresses.to_vec())).chain(others.filter_map(addresses)).collect()
     }
 
     /// The views, to be stored.
