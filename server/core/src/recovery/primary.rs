@@ -30,6 +30,7 @@ mod failback;
 mod fence_status;
 mod fencing;
 mod forecast;
+mod generations;
 mod handover;
 mod handover_records;
 mod immobility;
@@ -101,6 +102,8 @@ pub struct Primary {
     pub(super) members: BTreeMap<NodeName, MemberRecord>,
     /// For each service, the number of restarts that operators have requested.
     pub(super) generations: BTreeMap<ServiceName, u64>,
+    /// Whether those numbers can only rise: all members have reported, or an operator has requested a restart.
+    are_generations_known: bool,
     pub(super) moves: BTreeMap<Slot, NodeName>,
     /// The tickets that this cluster holds, if known.
     tickets: Option<Tickets>,
@@ -222,6 +225,7 @@ impl Primary {
             catalog,
             members: hosts.into_iter().map(|host| (host.name.clone(), new_member(host))).collect(),
             generations: BTreeMap::new(),
+            are_generations_known: false,
             moves: BTreeMap::new(),
             tickets: None,
             unconfirmed_starts: BTreeMap::new(),
@@ -311,21 +315,12 @@ impl Primary {
         let is_unchanged =
             |unit: &UnitReport| matches!(unit.state, UnitState::Starting | UnitState::Ready | UnitState::Failed);
         self.restarts.retain(|(slot, node)| node != from || member.units.get(slot).is_some_and(is_unchanged));
-        for unit in member.units.values_mut() {
-            if unit.safety.is_stray {
-                unit.level = self.levels.get(&unit.slot.service).copied().unwrap_or(unit.level);
-            }
-            let generation = self.generations.entry(unit.slot.service.clone()).or_default();
-            *generation = unit.generation.max(*generation);
+        for unit in member.units.values_mut().filter(|unit| unit.safety.is_stray) {
+            unit.level = self.levels.get(&unit.slot.service).copied().unwrap_or(unit.level);
         }
+        self.update_generations();
         self.track_failures(now, from);
         self.track_outages(now, from);
-        self.reconcile(now)
-    }
-
-    /// Restarts the instances of a service for an operator. Earlier failures of the service no longer count.
-    pub fn restart(&mut self, now: Instant, service: &ServiceName) -> Outbox {
-        *self.generations.entry(service.clone()).or_default() += 1;
         self.reconcile(now)
     }
 

@@ -523,3 +523,27 @@ fn s1_new_definition_claims_its_name_again() {
     let (_, after) = cluster.names.values().next().unwrap()[0].clone();
     assert_ne!(before, after, "or the name would be kept for as long as the old one may run on");
 }
+
+#[test]
+fn finished_restart_does_not_repeat_when_its_node_returns() {
+    // The node that returns reports first, or last.
+    for home in ["n1", "n3"] {
+        let mut db = service("db", &[]);
+        db.placement.preferred = vec![node(home), node("n2")];
+        let mut cluster = Cluster::new(&["n1", "n2", "n3"], vec![db]);
+        cluster.direct(Directive::Restart(name("db"))).unwrap();
+        cluster.with_node(&node(home), |recovery, now, out| recovery.on_transition(now, out));
+        cluster.end_process_with(&node(home), &slot("db"), ProcessEventKind::RightExpired);
+        cluster.kill_node(home);
+        cluster.run_transition();
+        cluster.advance(1000);
+        assert_eq!(cluster.host("db").as_deref(), Some("n2"));
+        cluster.take_log();
+        cluster.up.insert(node(home));
+        cluster.run_transition();
+        cluster.advance(1000);
+        assert_eq!(cluster.take_log(), [""; 0], "{home}");
+        cluster.direct(Directive::Restart(name("db"))).unwrap();
+        assert_order(&cluster.take_log(), &["n2: stop db", "start db"]);
+    }
+}
