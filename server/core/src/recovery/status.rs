@@ -449,6 +449,7 @@ impl Primary {
 fn describe_action(report: &UnitReport) -> String {
     let state = match report.state {
         UnitState::Waiting => "waits",
+        UnitState::Claiming if report.token.is_some() => "waits",
         UnitState::Claiming => "waits for its lock",
         UnitState::Starting => "starts",
         UnitState::Ready => "still runs with the earlier definition",

@@ -38,6 +38,8 @@ pub(super) struct RunningElection {
     catch_up_end: Instant,
     /// Whether that time is over, and the candidate still lags.
     pub(super) is_overdue: bool,
+    /// Whether the candidate has lagged in an earlier election, which this one repeats.
+    is_repeated: bool,
 }
 
 impl Primary {
@@ -156,7 +158,7 @@ impl Primary {
         let candidates = of_service(&self.placement.units, role).filter(is_candidate).filter(|_| !is_busy);
         let Some(unit) = candidates.clone().find(is_known).or_else(|| candidates.clone().next()) else { return };
         let ((slot, candidate), is_known) = (unit.clone(), is_known(&unit));
-        let mut catch_up_end = now + CATCH_UP_TIME;
+        let (mut catch_up_end, mut is_repeated) = (now + CATCH_UP_TIME, false);
         if let Some(mut election) = known.filter(|_| is_known) {
             catch_up_end = election.catch_up_end;
             let is_complete = election.active == active && self.is_complete(replicas, &election);
@@ -165,13 +167,13 @@ impl Primary {
                 self.roles.elections.insert(replicas.clone(), election);
                 return;
             }
+            is_repeated = is_complete;
         }
         self.roles.election_count += 1;
         let (id, former) = ((self.epoch.0 << 32) + self.roles.election_count, &self.former_holders(replicas) & &active);
         let order = Election { id, candidate, former, is_won: false };
-        self.roles
-            .elections
-            .insert(replicas.clone(), RunningElection { order, slot, active, catch_up_end, is_overdue: false });
+        let election = RunningElection { order, slot, active, catch_up_end, is_overdue: false, is_repeated };
+        self.roles.elections.insert(replicas.clone(), election);
     }
 
     /// Returns the roles whose promotion may have begun on a node without a report. They must not be withdrawn: the
@@ -238,7 +240,8 @@ impl Primary {
     pub(in crate::recovery) fn election_wait(&self, slot: &Slot, node: &NodeName) -> Option<String> {
         let (replicas, _) = self.service_of(slot)?.as_role()?;
         let election = self.roles.elections.get(replicas).filter(|election| election.order.candidate == *node)?;
-        if !election.order.is_won && self.roles.switchovers.contains_key(slot) && self.is_behind(election) {
+        let may_lag = election.is_repeated || self.roles.switchovers.contains_key(slot);
+        if !election.order.is_won && may_lag && self.is_behind(election) {
             return Some("it catches up with another replica".into());
         } else if election.order.is_won && !self.is_in_sync_set_recorded(replicas) {
             return Some("the voters have yet to record its election".into());

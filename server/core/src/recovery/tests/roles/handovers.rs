@@ -22,6 +22,21 @@ fn p4_planned_change_waits_until_a_replica_has_caught_up() {
 }
 
 #[test]
+fn drain_gives_one_reason_while_the_successor_catches_up() {
+    let mut cluster = Cluster::with_role();
+    drain(&mut cluster);
+    cluster.run_with_scores([9, 5, 5], 1);
+    for _ in 0..2 {
+        let waits = cluster.nodes[&cluster.primary()].status(cluster.now).unwrap().waits;
+        assert_eq!(
+            Vec::from_iter(waits.iter().map(|wait| &wait.reason)),
+            ["waits: it catches up with another replica"]
+        );
+        cluster.run_with_scores([9, 5, 5], 1);
+    }
+}
+
+#[test]
 fn forced_switchover_ends_the_wait() {
     let mut cluster = Cluster::with_role();
     drain(&mut cluster);
