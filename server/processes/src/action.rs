@@ -29,6 +29,9 @@ pub enum Action {
 
 /// The variable with the names of the promoted nodes, separated by spaces. Actions do not inherit its value from the start.
 pub const PROMOTED_VARIABLE: &str = "QUORATE_PROMOTED_NODES";
+/// The variable that commands get after a daemon has ended in maintenance. An operator may have started it again, out of
+/// the runner's reach.
+pub const FOREIGN_PROCESSES_VARIABLE: &str = "QUORATE_FOREIGN_PROCESSES";
 
 /// The command of an action.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

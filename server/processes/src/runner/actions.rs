@@ -210,6 +210,10 @@ impl Machine {
     /// Handles the exit of a child that is no job: an action, or a detached process.
     pub(super) fn on_other_exit(&mut self, pid: i32, exit: Exit) {
         let Some(Running { client, output, .. }) = self.actions.running.take_if(|running| running.pid == pid) else {
+            if self.in_maintenance {
+                let variables = &mut self.launch.program.environment.variables;
+                variables.insert(crate::FOREIGN_PROCESSES_VARIABLE.to_owned(), "1".to_owned());
+            }
             return self.monitor_soon();
         };
         let mut text = Vec::new();

@@ -8,10 +8,10 @@ use std::{
 };
 
 use quorate_agent_definition::ocf_roles::SequencePlan;
-use quorate_processes::{PROMOTED_VARIABLE, kill_tree};
+use quorate_processes::{FOREIGN_PROCESSES_VARIABLE, PROMOTED_VARIABLE, kill_tree};
 use tokio::{process::Command, time::timeout};
 
-use super::{notification::NodeLists, postgres};
+use super::{notification::NodeLists, postgres::Server};
 
 const SUCCESS: u8 = 0;
 const FAILURE: u8 = 1;
@@ -46,6 +46,8 @@ impl Status {
 /// One instance of a resource agent.
 struct Resource {
     plan: SequencePlan,
+    /// The server of `pgsqlms`.
+    server: Option<Server>,
     service: String,
     node: String,
 }
@@ -64,17 +66,22 @@ pub fn main() -> ExitCode {
 fn run() -> Result<u8, String> {
     let (verb, plan) = env::args().nth(2).zip(env::args().nth(3)).ok_or("expected `VERB PLAN`")?;
     let variable = |name: &str| env::var(name).map_err(|error| format!("{name}: {error}"));
-    let plan = serde_json::from_str(&plan).map_err(|error| format!("the plan cannot be read: {error}"))?;
-    let resource = Resource { plan, service: variable("QUORATE_SERVICE")?, node: variable("QUORATE_NODE")? };
+    let plan: SequencePlan =
+        serde_json::from_str(&plan).map_err(|error| format!("the plan cannot be read: {error}"))?;
+    let server = Server::of(&plan.agent);
+    let resource = Resource { plan, server, service: variable("QUORATE_SERVICE")?, node: variable("QUORATE_NODE")? };
     if let "promote" | "notify" = verb.as_str() {
         let error = resource.command(&verb).as_std_mut().exec();
         return Err(format!("{}: {error}", resource.plan.agent));
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.map_err(|error| error.to_string())?.block_on(async {
+        if let ("kill" | "release", Some(server)) = (verb.as_str(), &resource.server) {
+            server.kill().await?;
+        }
         match verb.as_str() {
             "start" => resource.start().await,
-            "stop" | "kill" | "release" if postgres::has_ended(&resource.plan.agent) => Ok(SUCCESS),
+            "stop" | "kill" | "release" if resource.server.as_ref().is_some_and(Server::has_ended) => Ok(SUCCESS),
             "stop" => Ok(resource.stop().await),
             "kill" => Ok(resource.stop_after_kill().await),
             "demote" => Ok(resource.demote(true).await),
@@ -95,6 +102,9 @@ impl Resource {
             && let code @ FAILURE.. = self.stop_running(status).await
         {
             return Ok(code);
+        }
+        if let Some(server) = &self.server {
+            server.shut_down().await?;
         }
         if let [program, arguments @ ..] = self.plan.pre_start.as_slice() {
             match Command::new(program).args(arguments).status().await {
@@ -118,9 +128,13 @@ impl Resource {
     }
 
     async fn stop(&self) -> u8 {
-        match self.call("stop", BTreeMap::new()).await.unwrap_or(FAILURE) {
+        let code = match self.call("stop", BTreeMap::new()).await.unwrap_or(FAILURE) {
             FAILURE.. if self.monitor().await == Status::Promoted => self.stop_running(Status::Promoted).await,
             code => code,
+        };
+        match &self.server {
+            Some(server) if code != SUCCESS && server.shut_down().await.is_ok() && server.has_ended() => SUCCESS,
+            _ => code,
         }
     }
 
@@ -174,9 +188,12 @@ impl Resource {
         }
     }
 
-    /// Returns whether only the resource agent can say that the resource has ended: it is storage, or requires fencing.
+    /// Returns whether only the resource agent can say that the resource has ended: it is storage, requires fencing, or may
+    /// have processes that the runner cannot kill.
     fn is_strict(&self) -> bool {
-        self.plan.is_storage || env::var_os(quorate_systemd::FENCING_FILE).is_some_and(|path| Path::new(&path).exists())
+        self.plan.is_storage
+            || env::var_os(FOREIGN_PROCESSES_VARIABLE).is_some()
+            || env::var_os(quorate_systemd::FENCING_FILE).is_some_and(|path| Path::new(&path).exists())
     }
 
     /// Returns the time for an action that may hang after a kill. Its sequence has only the time of the action `whole`.
@@ -207,7 +224,7 @@ impl Resource {
         command.arg(action).env("OCF_RESKEY_CRM_meta_name", action).env("OCF_RESKEY_CRM_meta_interval", "0");
         command.env("OCF_RESKEY_CRM_meta_timeout", self.timeout(action).as_millis().to_string());
         // `pgsqlms` changes the user and keeps the environment. Without `HOME`, the server finds that user's `.pgpass`.
-        if postgres::is_pgsqlms(&self.plan.agent) {
+        if self.server.is_some() {
             command.env_remove("HOME");
         }
         command
