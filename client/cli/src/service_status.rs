@@ -12,6 +12,13 @@ pub use self::diagnosis::{Cause, Diagnosis, describe_failed_stop, describe_obsta
 pub use self::role::{RoleStatus, is_role, last_copies, role_name, role_token, without_role};
 use crate::formatting::{enum_name, escape};
 
+/// Returns the services that a service requires. A placement `with` a role implies that role.
+pub fn requirements(service: &v1::Service) -> impl Iterator<Item = &str> {
+    let with = service.placement.iter().map(|placement| &placement.with);
+    let implied = with.filter(|name| is_role(name) && !service.requires.contains(name));
+    service.requires.iter().chain(implied).map(String::as_str)
+}
+
 /// All services as defined, and the state of recovery.
 #[derive(Debug)]
 pub struct Services {
@@ -173,14 +180,14 @@ impl<'a> ServiceStatus<'a> {
         if !self.blocked_by.is_empty() || !self.is_waiting() {
             return self.blocked_by.clone();
         }
-        let required = self.defined.service.iter().flat_map(|service| &service.requires);
+        let required = self.defined.service.iter().flat_map(requirements);
         let is_missing = |name: &&str| {
             let other = services.iter().find(|defined| name_of(defined) == without_role(name));
             other.map(|defined| ServiceStatus::new(defined, recovery)).is_some_and(|other| {
                 if is_role(name) { other.promoted_nodes().is_empty() } else { !other.has_all_instances() }
             })
         };
-        required.map(String::as_str).filter(is_missing).collect()
+        required.filter(is_missing).collect()
     }
 
     /// Returns whether an instance is a ticket whose services do not work in its site. Only then does a starting ticket

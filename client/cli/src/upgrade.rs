@@ -6,7 +6,7 @@ use quorate::v1;
 use serde::Serialize;
 
 use crate::args::UpgradeArgs;
-use crate::service_status::{first_in_group, is_role, without_role};
+use crate::service_status::{first_in_group, is_role, requirements, without_role};
 
 /// The plan of an upgrade.
 #[derive(Debug, Serialize)]
@@ -91,7 +91,7 @@ impl UpgradeStep {
                 pending.extend(
                     running
                         .iter()
-                        .filter(|service| service.requires.iter().any(|required| without_role(required) == name))
+                        .filter(|service| requirements(service).any(|required| without_role(required) == name))
                         .map(|service| service.name.clone()),
                 );
             }

@@ -236,7 +236,8 @@ async fn explain_service(mut app: App, name: &str) -> Result<(), Failure> {
     // The output of instances that work would displace that of one that fails.
     let mut nodes = explanation.causes.iter().filter(|cause| cause.service == name).flat_map(|cause| &cause.node_name);
     let is_member = |node: &&String| recovery.nodes.iter().any(|member| member.node_name == **node);
-    let node = nodes.find(is_member).filter(|_| status.ready > 0).cloned().unwrap_or_default();
+    let has_ready = status.instances.iter().any(|entry| entry.state() == v1::InstanceState::Ready);
+    let node = nodes.find(is_member).filter(|_| has_ready).cloned().unwrap_or_default();
     let log_lines = if explanation.is_running { Vec::new() } else { logs::last_lines(&app, name, node).await };
     app.out
         .show(&json::DiagnosisOutput::new(response.header.as_ref(), &status, &explanation, &log_lines), |paint| {

@@ -131,9 +131,10 @@ fn add_causes<'a>(
         return;
     }
     diagnosis.causes.extend(status.unplaced.iter().map(|entry| unplaced_cause(entry)));
-    diagnosis.causes.extend(
-        status.instances.iter().filter(|entry| !status.is_ready(entry)).map(|entry| instance_cause(entry, status)),
-    );
+    let mut unready = Vec::from_iter(status.instances.iter().filter(|entry| !status.is_ready(entry)));
+    // An instance that runs on with its earlier definition usually waits for one that fails.
+    unready.sort_by_key(|entry| entry.state() == InstanceState::Ready);
+    diagnosis.causes.extend(unready.into_iter().map(|entry| instance_cause(entry, status)));
     let is_manual = status.defined.service.as_ref().is_some_and(|entry| entry.failover() == v1::Failover::Manual);
     let claiming = status.instances.iter().filter(|entry| is_manual && entry.state() == InstanceState::Claiming);
     diagnosis.advice.extend(claiming.map(|entry| format!("quorate free _quorate/services/{name}/{}", entry.instance)));
@@ -285,6 +286,13 @@ mod tests {
     }
 
     #[test]
+    fn failing_instance_of_a_halted_change_is_the_first_cause() {
+        let old = v1::ServiceInstance { version: 2, ..instance("web", 0, InstanceState::Ready) };
+        let current = recovery(vec![old, instance("web", 1, InstanceState::Failed)]);
+        assert_eq!(diagnose_web(&[defined("web", 2)], &current).2[0], "web/1 on n1 keeps failing");
+    }
+
+    #[test]
     fn operator_intent_is_reported_first() {
         let mut web = defined("web", 1);
         web.intent = ServiceIntent::Disabled.into();
@@ -348,6 +356,16 @@ mod tests {
         let (state, _, causes) = diagnose_web(&[web, defined("db", 1)], &current);
         assert_eq!(state, "waiting");
         assert_eq!(causes, ["web requires db, which does not run", "db/0 on n1 keeps failing: exited with 1"]);
+    }
+
+    #[test]
+    fn waiting_service_names_the_role_that_it_follows() {
+        let current =
+            recovery(vec![instance("web", 0, InstanceState::Waiting), instance("db", 0, InstanceState::Ready)]);
+        let (mut web, mut db) = (defined("web", 1), defined("db", 1));
+        web.service.get_or_insert_default().placement.get_or_insert_default().with = "db:promoted".to_owned();
+        db.service.get_or_insert_default().promoted = Some(v1::Promotion::default());
+        assert_eq!(diagnose_web(&[web, db], &current).2[0], "web requires db:promoted, which does not run");
     }
 
     #[test]

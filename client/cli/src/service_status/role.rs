@@ -65,6 +65,8 @@ pub struct RoleStatus<'a> {
     unplaced: Vec<&'a v1::UnplacedInstance>,
     /// The nodes whose replicas are in maintenance.
     maintained_nodes: Vec<&'a str>,
+    /// The nodes whose replicas replace others, and do not count for `min_ready` yet.
+    replacement_nodes: Vec<&'a str>,
     /// The lost nodes that may still have the role.
     unfenced: Vec<&'a v1::NodeFencing>,
     /// Number of instances that should be promoted.
@@ -91,7 +93,9 @@ impl<'a> RoleStatus<'a> {
                 && replicas.clone().any(|replica| replica.node_name == entry.node_name && replica.score.is_none())
         };
         let own = recovery.instances.iter().filter(|entry| entry.service == service.name);
+        let replacements = own.clone().filter(|entry| entry.reason.starts_with("catches up, and does not count"));
         Some(Self {
+            replacement_nodes: replacements.map(|entry| entry.node_name.as_str()).collect(),
             unknown_role: own
                 .clone()
                 .find(|entry| entry.state() == InstanceState::Ready && entry.reason.starts_with("its is_promoted")),
@@ -227,12 +231,16 @@ impl<'a> RoleStatus<'a> {
                 self.score_note()
             ));
         }
-        (self.is_complete() && !unfit.is_empty() && fit < needed).then(|| {
-            let (service, nodes) = (self.service, unfit.join(", ") + &self.score_note());
-            format!(
-                "{service} cannot fail over: promoted.min_ready is {needed}, and no usable score comes from {nodes}"
-            )
-        })
+        let behind = Vec::from_iter(self.replacement_nodes.iter().copied().filter(|node| !unfit.contains(node)));
+        let cause = if !unfit.is_empty() && fit < needed {
+            format!("no usable score comes from {}{}", unfit.join(", "), self.score_note())
+        } else if !behind.is_empty() && fit < needed + behind.len() {
+            format!("{} has yet to catch up", behind.join(" or "))
+        } else {
+            return None;
+        };
+        self.is_complete()
+            .then(|| format!("{} cannot fail over: promoted.min_ready is {needed}, and {cause}", self.service))
     }
 
     /// Adds the reasons why too few instances are promoted.
