@@ -50,6 +50,10 @@ struct Converter<'a> {
     /// The ids of resources that each tag or template stands for.
     aliases: BTreeMap<&'a str, Vec<&'a str>>,
     names: Names,
+    /// The names of the services, by the ids of their primitives.
+    service_names: BTreeMap<&'a str, String>,
+    /// The node attributes that have become labels, each with its name and the index of its node.
+    labels: Vec<(&'a Element, &'a str, usize)>,
     properties: Properties,
     operation_defaults: Pairs<'a>,
     steps: Cell<usize>,
@@ -70,6 +74,8 @@ pub fn convert(root: &Element, cluster: &mut Cluster) -> Result<(), Error> {
         resources: BTreeMap::new(),
         aliases: BTreeMap::new(),
         names,
+        service_names: BTreeMap::new(),
+        labels: Vec::new(),
         properties: Properties::default(),
         operation_defaults: Pairs::default(),
         steps: Cell::new(0),
@@ -77,6 +83,7 @@ pub fn convert(root: &Element, cluster: &mut Cluster) -> Result<(), Error> {
     converter.read_properties(configuration);
     converter.read_nodes(configuration);
     converter.read_resources(configuration);
+    converter.mark_labels();
     converter.read_levels(configuration);
     converter.read_constraints(configuration);
     converter.refuse_conflicts();

@@ -116,6 +116,8 @@ fn agent(cluster: &Cluster, node: &Node) -> String {
     to.set_some("quorum.vote", node.never_votes.then_some("never"));
     to.set_time("timing.detect_timeout", cluster.detect_timeout);
     to.set_some("tls.peer.authority", cluster.is_encrypted.then_some("cluster"));
+    // Pacemaker lets no ordinary user define a resource either.
+    to.set("access.mode", "guarded");
     to.set_some("log.level", cluster.logs_debug.then_some("debug"));
     to.set_map("labels", node.labels.clone());
     let mut links: Vec<_> = node.addresses.iter().collect();

@@ -81,10 +81,27 @@ impl<'a> Converter<'a> {
                 _ if is_secret(name) => pair.refuse("this may be a secret, and all members can read labels"),
                 _ if is_label(name, value) && node.labels.len() < MAX_LABELS => {
                     node.labels.insert(name.to_owned(), value.to_owned());
-                    pair.change("a label; if a resource agent reads it, also run `quorate attribute set`");
+                    self.labels.push((pair, name, index));
                 }
                 _ => pair.refuse("it does not fit the limits of labels: use `quorate attribute set`"),
             }
+        }
+    }
+
+    /// Marks the attributes that have become labels. Resource agents put the name of their service into that of an attribute.
+    pub(super) fn mark_labels(&self) {
+        for (pair, name, node) in &self.labels {
+            let splits = name.match_indices(['_', '-']).map(|(at, _)| at);
+            let service = |id: &str| self.service_names.get(id);
+            let by_prefix =
+                splits.clone().rev().find_map(|at| Some(format!("{}{}", service(&name[..at])?, &name[at..])));
+            let by_suffix =
+                || splits.clone().find_map(|at| Some(format!("{}{}", &name[..=at], service(&name[at + 1..])?)));
+            pair.change(format!(
+                "a label; if a resource agent reads it, also run `quorate attribute set {} VALUE --node {}`",
+                by_prefix.or_else(by_suffix).as_deref().unwrap_or(name),
+                self.cluster.nodes[*node].name
+            ));
         }
     }
 

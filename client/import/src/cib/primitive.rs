@@ -69,6 +69,7 @@ impl<'a> Converter<'a> {
             return None;
         }
         mark_name(element, "service", &element.id, &name);
+        self.service_names.insert(&element.id, name.clone());
         let mut service = Service { name, requires_fencing: !self.properties.is_fencing_off, ..Service::default() };
         read_description(&from, &mut service);
         read_kind(&from, &mut service);

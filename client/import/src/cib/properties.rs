@@ -111,6 +111,9 @@ impl Properties {
                 self.inactive = Some(refused(pair));
             }
             (name, ..) if is_listed(BOOKKEEPING, name) => pair.change("not needed: Pacemaker's bookkeeping"),
+            (name, ..) if name.ends_with("_REPL_INFO") => {
+                pair.change("not needed: the resource agent records its primary again at the first promotion");
+            }
             (name, ..) if is_listed(TUNING, name) => pair.change("not needed: it tunes Pacemaker itself"),
             _ => pair.refuse("Quorate has no such cluster property, or not this value"),
         }

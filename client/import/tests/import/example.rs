@@ -42,6 +42,11 @@ fn each_node_gets_its_links_by_priority() {
 }
 
 #[test]
+fn ordinary_users_cannot_define_services_on_an_imported_node() {
+    assert_eq!(value(&example(), "nodes/n1.toml", "access.mode"), r#""guarded""#);
+}
+
+#[test]
 fn password_is_only_in_its_own_file() {
     let import = example();
     let files: Vec<_> =

@@ -125,3 +125,25 @@ fn started_member_overrides_a_default_and_conflicts_with_its_stopped_group() {
         assert_eq!((refusals(&import).len(), inactive(&import)), (count, vec!["a"]));
     }
 }
+
+#[test]
+fn hint_for_a_node_attribute_has_the_new_name_of_its_service() {
+    let (attributes, resource) =
+        (set("instance_attributes", "p_db_master_IP=a lag-p_db=b rack=c"), primitive("p_db", ""));
+    let nodes = format!("<nodes><node id='1' uname='n1'>{attributes}</node></nodes>");
+    let import =
+        from_cib(format!("<cib><configuration>{nodes}<resources>{resource}</resources></configuration></cib>"));
+    let report = text(import.as_ref().unwrap(), "report.txt");
+    for name in ["p-db_master_IP", "lag-p-db", "rack"] {
+        assert!(report.contains(&format!("`quorate attribute set {name} VALUE --node n1`")), "{report}");
+    }
+}
+
+#[test]
+fn primary_that_a_resource_agent_has_recorded_is_left_out() {
+    let properties = set("cluster_property_set", "stonith-enabled=false p_redis_REPL_INFO=n1");
+    assert_eq!(
+        refusals(&cluster(&primitive("p_redis", ""), &format!("<crm_config>{properties}</crm_config>"))),
+        [""; 0]
+    );
+}
