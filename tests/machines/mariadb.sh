@@ -58,6 +58,13 @@ start_mariadb_example() {
   writes_on n1 1
 }
 
+database_test_mariadb_stops_during_its_start() {
+  local delay
+  prepare_mariadb_example
+  # The stop signal is the fault, and must hit each part of the start.
+  for delay in 0.{1..8}; do exits 124 '' on n1 timeout --foreground --kill-after 60 "$delay" "$R/mariadb-role" start; done
+}
+
 database_test_mariadb_refuses_filters_and_tables_without_transactions() {
   local node
   prepare_mariadb_example

@@ -57,6 +57,39 @@ slow_test_postgres_replicas_with_a_password_get_the_higher_limits_of_their_prima
   for other in $(others "$new"); do await says '^99$' sql "$other" 'select from t; show max_locks_per_transaction'; done
 }
 
+database_test_postgres_that_was_restarted_by_hand_ends_although_its_resource_agent_fails() {
+  local old
+  export AWAIT_SECONDS=180
+  load_example quorate
+  prepare_machines
+  set_up
+  await is_settled
+  old=$(promoted_node)
+  q maintenance on --service pg --reason test
+  on "$old" runuser -u postgres -- "$BIN/pg_ctl" restart -D "$DATA" -l /dev/null
+  q maintenance off --service pg --wait=90s
+  await is_settled
+  await sql "$old" 'create table if not exists t (i int)'
+  echo 'work_mem = 4 apples' >>"$R/$old.disk/var/lib/postgresql/node.conf"
+  REPLICAS=2 await promoted_on pg "n[^${old#n}]"
+  not sql "$old" 'select 1'
+}
+
+slow_test_postgres_keeps_a_primary_when_it_gets_the_score_command() {
+  export AWAIT_SECONDS=180
+  load_example quorate
+  prepare_machines
+  create_database
+  start_cluster
+  services | grep -vE '^(score|pre_start|health) ' | apply
+  await promoted_on pg .
+  await sql "$(promoted_node)" 'create table if not exists t (i int)'
+  services | q service apply - --yes --wait=180s
+  await is_settled
+  await promoted_on pg .
+  await sql "$(promoted_node)" 'insert into t values (1)'
+}
+
 slow_test_postgres_returns_after_fencing() {
   export AWAIT_SECONDS=180
   load_example steps fencing

@@ -135,6 +135,30 @@ END
   await stateful_is_primary n2
 }
 
+test_daemon_that_was_restarted_by_hand_ends_only_by_its_resource_agent() {
+  install /dev/stdin "$R/ocf/resource.d/lab/Daemon" <<'END'
+#!/bin/sh
+[ ! -e /run/broken ] || exit 2
+[ "$1" != start ] || { setsid sleep 1000 >/dev/null 2>&1 & }
+[ "$1" != stop ] || pkill -fx 'sleep 1000'
+exec /usr/lib/ocf/resource.d/pacemaker/Stateful "$1"
+END
+  start_cluster
+  apply <<<"services.db = { ocf.agent = 'lab:Daemon', placement.instances = 3, health.interval = '1s', promoted.preferred = ['n1'] }"
+  KIND=stateful await has_roles n1 n2 n3
+  q maintenance on --service db --reason test
+  on n1 pkill -fx 'sleep 1000'
+  await not on n1 pgrep -fx 'sleep 1000'
+  on n1 setsid -f sleep 1000
+  q maintenance off --service db --wait=90s
+  on n1 touch /run/broken
+  await says 'fails to stop on n1' q service why db
+  not stateful_is_primary n2
+  not stateful_is_primary n3
+  on n1 rm /run/broken
+  await promoted_on db .
+}
+
 test_slow_stops_of_a_role_and_its_replica_end_after_a_killed_agent() {
   install /dev/stdin "$R/ocf/resource.d/lab/Slow" <<'END'
 #!/bin/sh
@@ -257,6 +281,7 @@ test_move_waits_for_its_own_replica_and_growth_is_reported() {
   instance=db/$(q -o json recovery | jq '.recovery.instances[] | select(.service == "db" and .node_name == "n2").instance')
   q service move "$instance" n3
   await says 'catches up' q service show db
+  await says 'cannot fail over: .* n3 has yet to catch up' q status
   await exits 6 'catches up' q service move "$instance" n3 --wait=3s
   q service move sentinel n3 --wait=90s
   echo 9 >"$R/n3.score"
@@ -405,6 +430,8 @@ database_test_redis_script_loads_existing_data_or_refuses_to_start() {
   printf '%s\n' 'dir /var/lib/redis' "DBFILENAME 'old.rdb'" 'appendonly yes' >"$R/redis.conf"
   printf '%s\n' "include $R/redis.conf" 'bind 127.0.0.1 -::1' >"$R/local.conf"
   OCF_RESOURCE_INSTANCE=db OCF_RESKEY_config=$R/local.conf exits 1 'only to loopback' role pre-start
+  OCF_RESOURCE_INSTANCE=db OCF_RESKEY_config=$R/redis.conf exits 1 'protected-mode no' role pre-start
+  echo 'protected-mode no' >>"$R/redis.conf"
   OCF_RESOURCE_INSTANCE=db OCF_RESKEY_config=$R/redis.conf role pre-start
   on n1 redis-server "$R/redis.conf" --daemonize yes
   await says '^kept$' on n1 redis-cli get key
@@ -459,6 +486,7 @@ database_test_redis_script_gives_no_score_without_its_time() {
   role start --rename-command EVAL '' &
   await role ready
   exits 1 'the command EVAL' role score
+  exits 1 'unknown command' role is_promoted
   on n1 redis-cli shutdown
   role start --min-replicas-to-write 1 &
   await says '^0$' role score
