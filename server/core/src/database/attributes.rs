@@ -136,14 +136,26 @@ impl Attributes {
         for service in services {
             let key = AttributeKey::in_sync(service);
             if self.value(&key).is_none() && backup.value(&key).is_some() {
-                // Any replica may have run alone since. None has this score, so a promotion waits for all (P4).
-                let nodes = backup.value(&AttributeKey::data_nodes(service)).unwrap_or_default();
-                let names = Vec::from_iter(nodes.split([' ', '=']).step_by(2)).join(" ");
-                restored
-                    .set(key, Some(Attribute { value: format!("{names} {WATERMARK_PREFIX}{}", i64::MAX), machine: 0 }));
+                restored.set(key, Some(backup.unknown_in_sync_set(service)));
             }
         }
         restored
+    }
+
+    /// Returns the in-sync set for a service of which any replica may have run alone. None has its score, so a promotion
+    /// waits for all nodes with its data (P4).
+    fn unknown_in_sync_set(&self, service: &ServiceName) -> Attribute {
+        let nodes = self.value(&AttributeKey::data_nodes(service)).unwrap_or_default();
+        let names = Vec::from_iter(nodes.split([' ', '=']).step_by(2)).join(" ");
+        Attribute { value: format!("{names} {WATERMARK_PREFIX}{}", i64::MAX), machine: 0 }
+    }
+
+    /// Forgets which replicas of a removed service are in sync. Its database may run on under another name.
+    pub fn forget_in_sync_set(&mut self, service: &ServiceName) {
+        let key = AttributeKey::in_sync(service);
+        if self.value(&key).and(self.value(&AttributeKey::data_nodes(service))).is_some() {
+            self.set(key, Some(self.unknown_in_sync_set(service)));
+        }
     }
 
     /// Deletes the promotion scores of a service. Its data outlasts it, so its records stay while there is room.
@@ -152,6 +164,7 @@ impl Attributes {
         if self.0.keys().any(|key| key.name == name) {
             Arc::make_mut(&mut self.0).retain(|key, _| key.name != name);
         }
+        self.forget_in_sync_set(service);
         if total_bytes(self.iter().filter(|(key, _)| key.is_record())) > MAX_TOTAL_BYTES {
             self.remove_records(service);
         }

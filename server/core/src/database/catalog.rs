@@ -173,7 +173,9 @@ impl Catalog {
     /// version, since versions may have been used twice.
     pub fn restore(&mut self, backup: &Self) {
         let disabled = self.disable_unlocated_replicas(backup);
-        let attributes = self.attributes.after_restore(&backup.attributes, backup.services.keys());
+        let mut attributes = self.attributes.after_restore(&backup.attributes, backup.services.keys());
+        let removed = self.services.keys().filter(|name| !backup.services.contains_key(*name));
+        removed.for_each(|name| attributes.forget_in_sync_set(name));
         let Self { revision, mut services, finished, unsupervised, ticket_origins: origins, mut fencing, .. } =
             core::mem::take(self);
         // The devices of a backup may describe old cabling and switch the wrong machines, so current devices are kept.

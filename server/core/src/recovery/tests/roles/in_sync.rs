@@ -246,6 +246,20 @@ fn p4_promotion_after_a_restore_waits_for_all_nodes_of_the_backup() {
 }
 
 #[test]
+fn p4_promotion_after_a_removal_waits_for_all_nodes() {
+    let mut cluster = Cluster::with_role();
+    cluster.edit(vec![Edit::Remove(name("vip")), Edit::Remove(name("db"))]);
+    cluster.run_with_scores([9, 9, 9], 5);
+    // Meanwhile n3 has run alone, under another name.
+    cluster.lose("n3");
+    cluster.edit(vec![Edit::Put(database(3).into())]);
+    cluster.run_with_scores([9, 9, 20], 20);
+    cluster.boot("n3");
+    cluster.run_with_scores([9, 9, 20], 10);
+    assert_eq!(cluster.take_promotions(), ["n3"]);
+}
+
+#[test]
 fn p4_lower_max_lag_applies_to_a_replica_that_lags_already() {
     let (mut cluster, mut database) = (Cluster::with_role(), database(3));
     let Promotion::Replicas(role) = &mut database.promotion else { unreachable!() };
