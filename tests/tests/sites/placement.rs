@@ -105,6 +105,17 @@ async fn disabled_or_drained_site_is_no_standby() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn site_whose_other_services_require_a_disabled_one_is_no_standby() {
+    let sites = Sites::form(&THREE_SITES).await;
+    let (shop, berlin, paris) = (open_shop(&sites, "").await, cli(&sites, "berlin"), cli(&sites, "paris"));
+    let address = "[services.vip]\nticket = 'shop'\ncommand = ['sleep', '600']\nrequires = ['db']\n";
+    shop.define(&sites, "paris", &shop.script("paris"), address).await;
+    paris.stdout(&["service", "disable", "db", "--reason=test"]).await;
+    berlin.wait_for_output(&["status"], "disabled there").await;
+    assert_ne!(berlin.run(&["--at", LEVEL, "service", "move", "shop", "paris"]).await.code, 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn site_does_not_leave_while_its_ticket_is_in_maintenance() {
     let sites = Sites::form(&THREE_SITES).await;
     let (shop, berlin) = (open_shop(&sites, "").await, cli(&sites, "berlin"));

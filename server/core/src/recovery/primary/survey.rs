@@ -44,6 +44,7 @@ impl Primary {
         }
         let (mut failures, mut obstacles) = (self.service_failures(&survey.ready), self.service_obstacles(tickets));
         let (unfenced, fenced) = (self.unfenced_slots(), self.catalog.fenced_tickets());
+        let mut idle = BTreeSet::new();
         for service in self.order.iter() {
             let (name, Some(ticket)) = (&service.name, &service.ticket) else { continue };
             let slowest = (name.clone(), service.loss_timeout);
@@ -62,7 +63,10 @@ impl Primary {
                 services.slowest = slowest;
             }
             services.is_ready &= self.is_ready_or_stopped(name);
-            services.is_disabled &= !self.catalog.is_wanted(name);
+            if !self.catalog.is_wanted(name) || service.requires.iter().any(|required| idle.contains(required)) {
+                idle.insert(name);
+            }
+            services.is_disabled &= idle.contains(name);
             services.failure = services.failure.take().or(failures.remove(name));
             services.obstacle = services.obstacle.take().or(obstacles.remove(name));
             if let Some(node) = unfenced.get(&Slot { service: name.clone(), index: 0 }) {
@@ -168,6 +172,12 @@ impl Primary {
             };
             let nodes = self.members.keys().map(|node| (role.name.clone(), node.clone()));
             facts.eligibility.extend(nodes.map(|key| (key, fitness.clone())));
+            // The node with the data lacks none.
+            if let Eligibility::Barred(Obstacle::Lag(node)) = fitness
+                && self.catalog.drained.contains_key(&node)
+            {
+                facts.eligibility.insert((role.name.clone(), node), Eligibility::Barred(Obstacle::Drained));
+            }
         }
         let placement = place(&self.catalog, &self.levels, &facts);
         let (mut reasons, mut waiting) = (Reasons::new(), BTreeSet::new());
