@@ -266,7 +266,10 @@ impl Cluster {
             }
             Act::Release { path, .. } => {
                 let queue = self.names.get_mut(&path).unwrap();
-                let position = queue.iter().position(|(name, _)| name == host).unwrap();
+                // A node that returns releases a name that has ended with its session.
+                let Some(position) = queue.iter().position(|(name, _)| name == host) else {
+                    return self.respond(host, ticket, Done::Released, true);
+                };
                 let (_, held) = queue.remove(position).unwrap();
                 self.with_node(host, |recovery, now, out| {
                     recovery.on_reply(now, held, Reply::Lost(EndCause::Closed), true, out)
