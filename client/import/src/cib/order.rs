@@ -72,6 +72,9 @@ impl Converter<'_> {
                 order.element.change(ADDRESS_ENDS_FIRST);
                 Ok(())
             }
+            (_, "promote") if self.cluster.services[then.0.services[0]].promoted.is_none() => {
+                Err("the later resource has no role to promote: set then-action, whose default is first-action")
+            }
             ("start" | "promote", "promote") => Err("a promotion cannot wait for another service"),
             _ => Err("only a start can follow a start or a promotion"),
         }

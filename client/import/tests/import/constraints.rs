@@ -178,3 +178,10 @@ fn location_of_a_promotable_clone_also_prefers_its_primary() {
     let import = cluster(&format!("<master id='ms'>{}</master>", primitive("db", "")), location);
     assert_eq!(key(&import, "db.promoted.preferred"), r#"["n2"]"#);
 }
+
+#[test]
+fn order_that_would_promote_an_ordinary_resource_names_the_missing_action() {
+    let order = "<constraints><rsc_order id='o' first='ms' first-action='promote' then='vip'/></constraints>";
+    let import = cluster(&format!("<master id='ms'>{}</master>{}", primitive("db", ""), primitive("vip", "")), order);
+    assert!(text(&import, "report.txt").contains("has no role to promote: set then-action"));
+}
