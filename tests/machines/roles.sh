@@ -159,6 +159,39 @@ END
   await promoted_on db .
 }
 
+test_slow_demotion_missing_score_and_risky_definitions_are_explained() {
+  local definition="[services.db]
+    $(daemon db)
+    placement.instances = 3
+    [services.db.promoted]
+    promote = ['true']
+    demote = ['sh', '-c', 'while [ -e /run/hang ]; do sleep 1; done']
+    score = ['sh', '-c', '[ ! -e /run/broken ] && echo 1 || { echo ocf-exit-reason:its disk is missing >&2; false; }']
+    demote_timeout = '5m'
+    preferred = ['n1']"
+  start_cluster
+  apply <<<"$definition"
+  await in_sync db n1 n2 n3
+  on n1 touch /run/hang
+  q service switchover db --to n2
+  await says '^! db on n1 is being demoted' q status
+  on n1 rm /run/hang
+  await promoted_on db n2
+
+  says 'off without a demotion' q service apply - --dry-run \
+    <<<"services.vip = { command = ['true'], placement.with = 'db:promoted', fencing = 'required', fence_on_stop_failure = true }"
+  q maintenance on --node n1 --reason test
+  q maintenance on --node n3 --reason test
+  await says '^! db cannot fail over' q status
+  q maintenance off --node n1 --wait=90s
+  q maintenance off --node n3 --wait=90s
+  on n3 touch /run/broken
+  await says 'no score \(.*its disk is missing' q service switchover db --to n3 --dry-run
+
+  q service apply - --yes <<<"services.web = { command = ['true'], ticket = 'shop' }"
+  says 'tokens fall' q service apply - --dry-run <<<"services.web = { command = ['true'] }"
+}
+
 test_slow_stops_of_a_role_and_its_replica_end_after_a_killed_agent() {
   install /dev/stdin "$R/ocf/resource.d/lab/Slow" <<'END'
 #!/bin/sh

@@ -25,7 +25,9 @@ pub fn down_services(endpoint: &str, defined: &[v1::DefinedService], recovery: &
                 || entry.role.iter().flat_map(|role| &role.instances).copied().any(awaits_operator)
                 || entry.state() == "waiting" && entry.role.as_ref().is_some_and(|role| role.is_vacant_in_maintenance())
                 || matches!(entry.state(), "starting" | "waiting")
-                    && (entry.instances.iter().any(|entry| entry.tries > 0) || failed_promotion(entry).is_some())
+                    && (entry.instances.iter().copied().any(has_failure)
+                        || failed_promotion(entry).is_some()
+                        || entry.role.as_ref().is_some_and(RoleStatus::awaits_demotion))
         })
         .collect();
     let mut problems: Vec<Problem> =
@@ -108,6 +110,12 @@ fn describe(
     problem(ProblemKind::Service, escape(&text), status.nodes(), &format!("service why {name}"), endpoint)
 }
 
+/// Returns whether an instance has failed. The failure counts in `tries` only after the stop, which may take minutes.
+fn has_failure(instance: &v1::ServiceInstance) -> bool {
+    instance.tries > 0
+        || instance.wanted && instance.state() == v1::InstanceState::Stopping && !instance.reason.is_empty()
+}
+
 fn failed_promotion(status: &ServiceStatus<'_>) -> Option<String> {
     status.role.as_ref()?.failed_promotion()
 }
@@ -155,6 +163,8 @@ mod tests {
             1,
             "it starts after its failures on another node"
         );
+        recovery.instances = vec![instance("new", InstanceState::Stopping), instance("up", InstanceState::Ready)];
+        assert_eq!(down_services("a:1", &defined[7..], &recovery)[0].text, "new/0 on n2 is stopping: exited with 1");
     }
 
     #[test]

@@ -151,6 +151,11 @@ impl<'a> RoleStatus<'a> {
             || self.instances.iter().any(|entry| entry.wanted && is_failing(entry) || self.lacks_replica(entry))
     }
 
+    /// Returns whether no instance is promoted, since the last one has yet to finish its demotion.
+    pub fn awaits_demotion(&self) -> bool {
+        self.holders().next().is_none() && self.instances.iter().any(|entry| entry.state() == InstanceState::Stopping)
+    }
+
     /// Returns whether replicas with a score run, and none of them may be promoted.
     pub fn lacks_candidate(&self) -> bool {
         self.instances.is_empty()
@@ -219,7 +224,13 @@ impl<'a> RoleStatus<'a> {
     /// `excluded_node` do not count.
     pub fn missing_successor(&self, excluded_node: &str) -> Option<String> {
         let others = self.replicas.iter().map(|(replica, _)| replica).filter(|replica| !replica.promoted);
-        let is_unfit = |replica: &&&v1::Replica| replica.score < Some(0) || replica.node_name == excluded_node;
+        // The maintenance of the primary itself is meant to prevent a failover.
+        let is_supervised = self.holders().all(|holder| !holder.unattended);
+        let is_unfit = |replica: &&&v1::Replica| {
+            replica.score < Some(0)
+                || replica.node_name == excluded_node
+                || is_supervised && self.maintained_nodes.contains(&replica.node_name.as_str())
+        };
         let unfit: Vec<_> = others.clone().filter(is_unfit).map(|replica| replica.node_name.as_str()).collect();
         let (fit, needed) = (others.count() - unfit.len(), self.needed_scores?);
         if let Some((holder, _)) = self.replicas.iter().find(|(replica, _)| replica.promoted && replica.score.is_none())

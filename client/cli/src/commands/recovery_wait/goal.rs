@@ -248,7 +248,9 @@ impl<'a> RecoveryGoal<'a> {
             return escape(&format!("a proof that {instance} has ended on {}", node.node_name));
         }
         let is_unsettled = |entry: &&v1::ServiceInstance| {
-            self.is_pending(entry) || entry.wanted && self.up.contains(&entry.service) && is_transient(entry.state())
+            let must_run =
+                self.up.contains(&entry.service) || self.target.is_some_and(|(name, ..)| name == entry.service);
+            self.is_pending(entry) || entry.wanted && must_run && is_transient(entry.state())
         };
         let mut unsettled = recovery.instances.iter().filter(is_unsettled);
         match unsettled.next() {
@@ -486,6 +488,15 @@ pub(super) mod tests {
         assert!(RecoveryGoal::after(7, ServiceSet::Named(vec!["db"])).is_reached(&ending), "that is about another one");
         ending.instances[0].state = InstanceState::Failed.into();
         assert!(RecoveryGoal::after(7, ServiceSet::All).is_reached(&ending));
+    }
+
+    #[test]
+    fn move_names_an_instance_that_does_not_get_ready() {
+        let mut recovery = recovery_at(RecoveryStage::Recovered, "n2");
+        let instance = &mut recovery.instances[0];
+        (instance.state, instance.reason) = (InstanceState::Starting.into(), "db has no score".to_owned());
+        let wait = RecoveryGoal::default().target("web", 1, "n2").describe_wait(&recovery);
+        assert_eq!(wait, "web/1 on n2: starting (db has no score)");
     }
 
     #[test]

@@ -29,7 +29,7 @@ use super::{
     safeguards::{
         fence_wait_warnings, fencing_warning, first_score_warning, group_warning, growth_warning, inheritance_warning,
         loss_timeout_warning, preference_warning, replica_warning, rolling_warning, shrink_warning,
-        stop_timeout_warning, ticket_warning,
+        stop_timeout_warning, ticket_warning, token_warning, undemoted_primary_warning,
     },
 };
 
@@ -83,12 +83,14 @@ impl RecoveryRpc {
             response.warnings.extend(self.late_fencing_warnings(newly_fenced).await?);
             for warning in [
                 ticket_warning,
+                token_warning,
                 rolling_warning,
                 group_warning,
                 preference_warning,
                 stop_timeout_warning,
                 loss_timeout_warning,
                 replica_warning,
+                undemoted_primary_warning,
                 first_score_warning,
                 growth_warning,
                 inheritance_warning,

@@ -146,6 +146,14 @@ pub(super) fn ticket_warning(before: &Catalog, after: &Catalog, service: &Servic
     ))
 }
 
+/// Returns a warning if a service loses its ticket. Its token then lacks the ticket's part (D4).
+pub(super) fn token_warning(before: &Catalog, _: &Catalog, service: &Service) -> Option<String> {
+    let (name, ticket) = (&service.name, before.services.get(&service.name)?.ticket.as_ref()?);
+    service.ticket.is_none().then(|| {
+        format!("service {name}: its fencing tokens fall without the ticket {ticket}; reset the last token wherever you compare them")
+    })
+}
+
 /// Returns warnings about services with fencing that newly delay the fencing of their node, beyond a few seconds.
 pub(super) fn fence_wait_warnings(before: &Catalog, after: &Catalog) -> impl Iterator<Item = String> + use<> {
     const WARN_THRESHOLD: Duration = Duration::from_secs(10);
@@ -273,6 +281,19 @@ pub(super) fn inheritance_warning(before: &Catalog, _: &Catalog, service: &Servi
     Some(format!(
         "service {name}: it continues with the data that a removed service of this name had on {nodes}; on other nodes, its first promotion needs `quorate service switchover {name} --force`"
     ))
+}
+
+/// Returns a warning if a failed stop beside a role switches its node off. The demotion waits for that stop (P3), so no
+/// replica catches up.
+pub(super) fn undemoted_primary_warning(_: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
+    let role = after.group_chain(service).find(|member| member.name.is_role())?;
+    let (name, is_fenced) = (&service.name, after.group_chain(service).any(|of| of.safeguards.fence_on_stop_failure));
+    (is_fenced && role.name != *name).then(|| {
+        format!(
+            "service {name}: if its stop fails, fence_on_stop_failure switches the primary of {} off without a demotion, even in a switchover; asynchronous replicas then lack its last writes",
+            role.name.without_role()
+        )
+    })
 }
 
 /// Returns a warning if a single instance, such as an address, is placed with any replica and not with the promoted one.

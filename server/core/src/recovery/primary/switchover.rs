@@ -185,7 +185,7 @@ impl Primary {
                     let warnings = self.switchover_warnings(replicas, rules, &to, request.is_forced, &changes);
                     return Ok(SwitchoverPlan { slot, from, to, changes, warnings });
                 }
-                Err(reason) => drop(first_error.get_or_insert(reason)),
+                Err(reason) => drop(first_error.get_or_insert(reason + &self.score_failure_note(replicas, rules, &to))),
             }
         }
         let is_maintained = self.units_in(replicas, &[UnitState::Ready]).any(|(unit, _)| unit.in_maintenance);
@@ -195,6 +195,13 @@ impl Primary {
             "no other instance is ready"
         };
         Err(refusal(first_error.unwrap_or_else(|| reason.into())))
+    }
+
+    /// Returns the reason why a ready replica has no score, in parentheses; empty if it has a score, or gives no reason.
+    fn score_failure_note(&self, replicas: &ServiceName, rules: RoleRules, node: &NodeName) -> String {
+        let ready = self.units_in(replicas, &[UnitState::Ready]).find(|(_, at)| *at == node);
+        let failing = ready.filter(|(unit, _)| !unit.reason.is_empty() && self.score(replicas, rules, node).is_none());
+        failing.map(|(unit, _)| format!(" ({})", unit.reason)).unwrap_or_default()
     }
 
     /// Returns a ready member of a role's group that would run nowhere after these changes.
