@@ -160,7 +160,8 @@ END
 }
 
 test_slow_demotion_missing_score_and_risky_definitions_are_explained() {
-  local definition="[services.db]
+  start_cluster
+  apply <<<"[services.db]
     $(daemon db)
     placement.instances = 3
     [services.db.promoted]
@@ -169,8 +170,6 @@ test_slow_demotion_missing_score_and_risky_definitions_are_explained() {
     score = ['sh', '-c', '[ ! -e /run/broken ] && echo 1 || { echo ocf-exit-reason:its disk is missing >&2; false; }']
     demote_timeout = '5m'
     preferred = ['n1']"
-  start_cluster
-  apply <<<"$definition"
   await in_sync db n1 n2 n3
   on n1 touch /run/hang
   q service switchover db --to n2
