@@ -49,7 +49,10 @@ impl ProcessId {
     }
 
     /// Sends a signal to exactly this process. Returns whether the process existed.
-    pub(crate) fn signal(self, signal: Signal) -> io::Result<bool> {
+    ///
+    /// # Errors
+    /// When the kernel refuses the signal.
+    pub fn signal(self, signal: Signal) -> io::Result<bool> {
         let Some(pid) = Pid::from_raw(self.pid) else { return Ok(false) };
         let pidfd = match pidfd_open(pid, PidfdFlags::empty()) {
             Ok(pidfd) => pidfd,

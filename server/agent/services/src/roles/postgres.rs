@@ -9,7 +9,8 @@ use std::{
     time::Duration,
 };
 
-use rustix::process::{Pid, Signal, kill_process};
+use quorate_processes::ProcessId;
+use rustix::process::Signal;
 use tokio::time::{Instant, sleep};
 
 /// The default of the resource agent's parameter `pgdata`.
@@ -26,9 +27,9 @@ pub(super) struct Server {
 /// The processes of PostgreSQL on this machine that may belong to a server.
 #[derive(Default)]
 struct Processes {
-    own: Vec<Pid>,
+    own: Vec<ProcessId>,
     /// Those whose server is unknown: the folder is wrong, or they belong to another user.
-    unknown: Vec<Pid>,
+    unknown: Vec<ProcessId>,
 }
 
 impl Server {
@@ -47,10 +48,10 @@ impl Server {
     /// Requests a fast shutdown, and waits for it. Fails if processes outlast the postmaster.
     pub(super) async fn shut_down(&self) -> Result<(), String> {
         let text = fs::read_to_string(self.folder.join("postmaster.pid")).unwrap_or_default();
-        let postmaster = text.lines().next().and_then(|line| Pid::from_raw(line.parse::<u32>().ok()?.try_into().ok()?));
-        if let Some(pid) = postmaster.filter(|pid| self.own_processes().contains(pid)) {
-            let is_signaled = kill_process(pid, Signal::INT).is_ok();
-            while is_signaled && self.own_processes().contains(&pid) {
+        let postmaster = text.lines().next().and_then(|line| line.parse::<i32>().ok());
+        if let Some(process) = self.own_processes()?.into_iter().find(|process| Some(process.pid) == postmaster) {
+            let is_signaled = process.signal(Signal::INT).is_ok();
+            while is_signaled && process.is_alive() {
                 sleep(POLL_INTERVAL).await;
             }
         }
@@ -65,25 +66,22 @@ impl Server {
     async fn await_end(&self, kills: bool) -> Result<(), String> {
         let deadline = Instant::now() + EXIT_TIME;
         loop {
-            let processes = self.own_processes();
+            let processes = self.own_processes()?;
             let Some(first) = processes.first() else { return Ok(()) };
             if Instant::now() >= deadline {
-                return Err(format!(
-                    "PostgreSQL's process {} still uses {}",
-                    first.as_raw_pid(),
-                    self.folder.display()
-                ));
+                return Err(format!("PostgreSQL's process {} still uses {}", first.pid, self.folder.display()));
             }
-            for pid in processes.into_iter().filter(|_| kills) {
+            for process in processes.into_iter().filter(|_| kills) {
                 // The process may have ended meanwhile. Any other error shows in the next round.
-                let _ = kill_process(pid, Signal::KILL);
+                let _ = process.signal(Signal::KILL);
             }
             sleep(POLL_INTERVAL).await;
         }
     }
 
-    fn own_processes(&self) -> Vec<Pid> {
-        self.find_processes().unwrap_or_default().own
+    fn own_processes(&self) -> Result<Vec<ProcessId>, String> {
+        let found = self.find_processes().map_err(|error| format!("cannot search /proc for PostgreSQL: {error}"))?;
+        Ok(found.own)
     }
 
     /// Finds the processes by their working folder, which is the data folder in all of them.
@@ -93,7 +91,7 @@ impl Server {
         let mut found = Processes::default();
         for entry in fs::read_dir("/proc")? {
             let entry = entry?;
-            let pid = entry.file_name().to_str().and_then(|name| Pid::from_raw(name.parse().ok()?));
+            let pid = entry.file_name().to_str().and_then(|name| name.parse().ok());
             let (Some(pid), process) = (pid, entry.path()) else { continue };
             let name = match fs::read(process.join("comm")) {
                 Ok(name) => String::from_utf8_lossy(&name).into_owned(),
@@ -101,11 +99,13 @@ impl Server {
                 Err(_) if !process.join("comm").exists() => continue,
                 Err(error) => return Err(error),
             };
-            if name.contains("postgres") || name.contains("postmaster") {
+            if (name.contains("postgres") || name.contains("postmaster"))
+                && let Some(id) = ProcessId::of(pid)
+            {
                 match (identity(&process.join("cwd")), data) {
                     (Err(error), _) if error.kind() == io::ErrorKind::NotFound => {}
-                    (Ok(folder), Some(data)) => found.own.extend((folder == data).then_some(pid)),
-                    _ => found.unknown.push(pid),
+                    (Ok(folder), Some(data)) => found.own.extend((folder == data).then_some(id)),
+                    _ => found.unknown.push(id),
                 }
             }
         }
