@@ -142,19 +142,26 @@ impl Attributes {
         restored
     }
 
+    /// Returns the recorded nodes that have the data of a service, each with the id of its machine, which may be empty.
+    pub fn data_nodes(&self, service: &ServiceName) -> impl Iterator<Item = (&str, &str)> + use<'_> {
+        let text = self.value(&AttributeKey::data_nodes(service)).unwrap_or_default();
+        text.split_whitespace().map(|entry| entry.split_once('=').unwrap_or((entry, "")))
+    }
+
     /// Returns the in-sync set for a service of which any replica may have run alone. None has its score, so a promotion
     /// waits for all nodes with its data (P4).
     fn unknown_in_sync_set(&self, service: &ServiceName) -> Attribute {
-        let nodes = self.value(&AttributeKey::data_nodes(service)).unwrap_or_default();
-        let names = Vec::from_iter(nodes.split([' ', '=']).step_by(2)).join(" ");
+        let names = Vec::from_iter(self.data_nodes(service).map(|(name, _)| name)).join(" ");
         Attribute { value: format!("{names} {WATERMARK_PREFIX}{}", i64::MAX), machine: 0 }
     }
 
     /// Forgets which replicas of a removed service are in sync. Its database may run on under another name.
     pub fn forget_in_sync_set(&mut self, service: &ServiceName) {
         let key = AttributeKey::in_sync(service);
-        if self.value(&key).and(self.value(&AttributeKey::data_nodes(service))).is_some() {
-            self.set(key, Some(self.unknown_in_sync_set(service)));
+        if self.value(&key).is_some() {
+            // Without its nodes, the service starts anew.
+            let has_nodes = self.data_nodes(service).next().is_some();
+            self.set(key, has_nodes.then(|| self.unknown_in_sync_set(service)));
         }
     }
 

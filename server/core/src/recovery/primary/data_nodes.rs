@@ -45,8 +45,7 @@ impl Primary {
 
     /// Returns the recorded nodes, each with the id that tells it from a new machine of the same name.
     pub(super) fn recorded_nodes(&self, service: &ServiceName) -> BTreeMap<NodeName, String> {
-        let text = self.catalog.attributes.value(&AttributeKey::data_nodes(service)).unwrap_or_default();
-        let entries = text.split_whitespace().map(|entry| entry.split_once('=').unwrap_or((entry, "")));
+        let entries = self.catalog.attributes.data_nodes(service);
         entries.filter_map(|(name, id)| Some((NodeName::new(name).ok()?, id.into()))).collect()
     }
 

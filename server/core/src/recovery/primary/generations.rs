@@ -26,6 +26,16 @@ impl Primary {
         if !self.are_generations_known {
             self.generations.clear();
         }
+        let is_higher = |unit: &UnitReport| {
+            unit.generation > 0 && self.generations.get(&unit.slot.service).is_none_or(|known| unit.generation > *known)
+        };
+        if self.reported_units().any(|(unit, _)| is_higher(unit)) {
+            self.raise_generations();
+        }
+        self.are_generations_known |= self.members.values().all(|member| member.has_reported);
+    }
+
+    fn raise_generations(&mut self) {
         let mut generations = core::mem::take(&mut self.generations);
         let is_up = |unit: &UnitReport| matches!(unit.state, UnitState::Starting | UnitState::Ready);
         let is_exclusive = |unit: &UnitReport| self.service_of(&unit.slot).is_some_and(|of| of.is_exclusive());
@@ -37,6 +47,5 @@ impl Primary {
             *generation = unit.generation.max(*generation);
         }
         self.generations = generations;
-        self.are_generations_known |= self.members.values().all(|member| member.has_reported);
     }
 }
