@@ -27,7 +27,7 @@ pub fn down_services(endpoint: &str, defined: &[v1::DefinedService], recovery: &
                 || matches!(entry.state(), "starting" | "waiting")
                     && (entry.instances.iter().copied().any(has_failure)
                         || failed_promotion(entry).is_some()
-                        || entry.role.as_ref().is_some_and(RoleStatus::awaits_demotion))
+                        || entry.role.as_ref().is_some_and(RoleStatus::is_changing))
         })
         .collect();
     let mut problems: Vec<Problem> =

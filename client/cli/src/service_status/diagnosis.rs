@@ -197,6 +197,7 @@ fn unplaced_cause(unplaced: &v1::UnplacedInstance) -> Cause {
 fn instance_cause(instance: &v1::ServiceInstance, status: &ServiceStatus<'_>) -> Cause {
     let (service, index, node) = (instance.service.clone(), instance.instance, &instance.node_name);
     let activity = match instance.state() {
+        InstanceState::Waiting if instance.tries > 0 => "failed, and waits for its turn",
         InstanceState::Waiting => "waits for its turn",
         InstanceState::Claiming => "waits for its lock: another instance may still be running",
         InstanceState::Starting if status.is_degraded_ticket(instance) => "does not work",

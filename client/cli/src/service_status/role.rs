@@ -151,9 +151,11 @@ impl<'a> RoleStatus<'a> {
             || self.instances.iter().any(|entry| entry.wanted && is_failing(entry) || self.lacks_replica(entry))
     }
 
-    /// Returns whether no instance is promoted, since the last one has yet to finish its demotion.
-    pub fn awaits_demotion(&self) -> bool {
-        self.holders().next().is_none() && self.instances.iter().any(|entry| entry.state() == InstanceState::Stopping)
+    /// Returns whether no instance is promoted, since a demotion or a promotion has yet to finish.
+    pub fn is_changing(&self) -> bool {
+        let is_busy =
+            |entry: &&v1::ServiceInstance| matches!(entry.state(), InstanceState::Stopping | InstanceState::Starting);
+        self.holders().next().is_none() && self.instances.iter().any(is_busy)
     }
 
     /// Returns whether replicas with a score run, and none of them may be promoted.

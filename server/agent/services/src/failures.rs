@@ -37,7 +37,7 @@ pub async fn record_failures(
                 ),
                 // A probe does not know the number of the instance.
                 FailureKind::Stray => format!(
-                    "a probe found service {} on {node}, or could not rule it out; the agent had not started it, so it is stopped there",
+                    "a probe found service {} on {node}, or could not rule it out; it should not run there, so it is stopped",
                     slot.service
                 ),
                 FailureKind::Adoption => format!("service {slot:?} failed on {node} after a probe found it: {reason}"),
