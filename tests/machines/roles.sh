@@ -165,16 +165,21 @@ test_slow_demotion_missing_score_and_risky_definitions_are_explained() {
     $(daemon db)
     placement.instances = 3
     [services.db.promoted]
-    promote = ['true']
+    promote = ['sh', '-c', 'while [ -e /run/hang ]; do sleep 1; done']
     demote = ['sh', '-c', 'while [ -e /run/hang ]; do sleep 1; done']
     score = ['sh', '-c', '[ ! -e /run/broken ] && echo 1 || { echo ocf-exit-reason:its disk is missing >&2; false; }']
+    promote_timeout = '5m'
     demote_timeout = '5m'
+    max_lag = '5m'
     preferred = ['n1']"
   await in_sync db n1 n2 n3
   on n1 touch /run/hang
+  on n2 touch /run/hang
   q service switchover db --to n2
   await says '^! db on n1 is being demoted' q status
   on n1 rm /run/hang
+  await says '^! db on n2 is being promoted' q status
+  on n2 rm /run/hang
   await promoted_on db n2
 
   says 'off without a demotion' q service apply - --dry-run \
@@ -861,4 +866,70 @@ test_replica_that_ends_during_a_demotion_is_out_of_sync_and_risky_changes_are_re
   await says 'is being demoted' q service why db
   lose n3
   await in_sync db n1 n2
+}
+
+# fenced_address: promotes db on n1, beside an address with fence_on_stop_failure that cannot stop there.
+fenced_address() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  apply <<<"[services.db]
+    $(daemon db)
+    placement.instances = 3
+    promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'], preferred = ['n1'] }
+    [services.vip]
+    ocf.agent = 'lab:Resource'
+    placement.with = 'db:promoted'
+    health.interval = '1s'
+    stop_timeout = '2s'
+    fencing = 'required'
+    fence_on_stop_failure = true"
+  await runs_on vip n1
+  await in_sync db n1 n2 n3
+  on n1 touch /run/busy
+}
+
+# keeps_its_primary: waits until the cluster has decided not to fence n1.
+keeps_its_primary() {
+  AT=n2 await says 'vip/0 fails to stop on n1: .*n1 is not fenced while its db works' q status
+  AT=n2 says 'switchover db --force' q fence list
+  AT=n2 promoted_on db n1
+  not test -s "$R/power-cuts"
+}
+
+# recovers_by_fencing: waits until n1 was switched off, and the address runs again. That can be on n1, which boots at once.
+recovers_by_fencing() {
+  await says n1 cat "$R/power-cuts"
+  AT=n2 await runs_on vip .
+}
+
+test_failed_stop_in_a_switchover_fences_the_primary_only_by_force() {
+  fenced_address
+  q service switchover db --to n2
+  keeps_its_primary
+  AT=n2 q service switchover db --force
+  recovers_by_fencing
+}
+
+test_drain_goes_on_without_fencing_when_the_failed_stop_succeeds() {
+  fenced_address
+  q drain n1 --reason test
+  keeps_its_primary
+  on n1 rm /run/busy
+  await runs_on vip 'n[23]'
+  not test -s "$R/power-cuts"
+}
+
+test_failed_stop_in_a_stop_of_the_database_spares_its_primary() {
+  fenced_address
+  q service stop db
+  keeps_its_primary
+  q service start db
+  AT=n2 q service switchover db --force
+  recovers_by_fencing
+}
+
+test_failed_address_that_cannot_stop_gets_its_primary_fenced() {
+  fenced_address
+  on n1 rm /run/resource
+  recovers_by_fencing
 }

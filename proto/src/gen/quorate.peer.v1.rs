@@ -2436,6 +2436,9 @@ pub struct UnitSafety {
     /// True if a later member of its group has failed to stop.
     #[prost(bool, tag = "10")]
     pub precedes_failed_stop: bool,
+    /// True if it is stopping because it has failed.
+    #[prost(bool, tag = "11")]
+    pub stops_after_failure: bool,
 }
 impl ::prost::Name for UnitSafety {
     const NAME: &'static str = "UnitSafety";

@@ -27,6 +27,7 @@ mod duties;
 mod elections;
 mod facts;
 mod failback;
+mod failed_stops;
 mod fence_status;
 mod fencing;
 mod forecast;

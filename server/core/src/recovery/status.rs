@@ -229,6 +229,12 @@ impl Primary {
                     alloc::format!("{reason}; {}", report.reason)
                 }
             }
+            _ if report.safety.is_stuck
+                && let Some(wait) = self.fence_wait(node) =>
+            {
+                let cause = if report.reason.is_empty() { "its stop_timeout is over" } else { &report.reason };
+                alloc::format!("{cause}; {wait}")
+            }
             _ if self.rollouts.queued.contains(&(slot.clone(), node.clone())) => {
                 match self.rollouts.halted.get(&slot.service) {
                     Some(failed) if failed.service == slot.service => {

@@ -24,6 +24,8 @@ pub struct UnitSafety {
     pub loss_time: Duration,
     /// Whether it has failed to stop.
     pub is_stuck: bool,
+    /// Whether it is stopping because it has failed.
+    pub stops_after_failure: bool,
     /// Whether this start of the agent has found it running, and has not adopted it.
     pub is_stray: bool,
     /// Whether only a probe says that the instance runs. A failed probe says so too.

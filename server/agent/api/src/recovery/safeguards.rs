@@ -6,7 +6,6 @@ use quorate_agent_definition as definition;
 use quorate_core::{
     database::{
         Database,
-        attributes::AttributeKey,
         catalog::{Catalog, Edit},
         fencing::{FenceChange, format_names},
     },
@@ -276,21 +275,20 @@ pub(super) fn first_score_warning(before: &Catalog, _: &Catalog, service: &Servi
 pub(super) fn inheritance_warning(before: &Catalog, _: &Catalog, service: &Service) -> Option<String> {
     let name = &service.name;
     service.role().filter(|_| !before.services.contains_key(name))?;
-    let record = before.attributes.value(&AttributeKey::data_nodes(name))?;
-    let nodes = Vec::from_iter(record.split([' ', '=']).step_by(2)).join(", ");
-    Some(format!(
+    let nodes = Vec::from_iter(before.attributes.data_nodes(name).map(|(node, _)| node)).join(", ");
+    (!nodes.is_empty()).then(|| format!(
         "service {name}: it continues with the data that a removed service of this name had on {nodes}; on other nodes, its first promotion needs `quorate service switchover {name} --force`"
     ))
 }
 
-/// Returns a warning if a failed stop beside a role switches its node off. The demotion waits for that stop (P3), so no
+/// Returns a warning if a failure beside a role can switch its node off. The demotion waits for the stop (P3), so no
 /// replica catches up.
 pub(super) fn undemoted_primary_warning(_: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
     let role = after.group_chain(service).find(|member| member.name.is_role())?;
     let (name, is_fenced) = (&service.name, after.group_chain(service).any(|of| of.safeguards.fence_on_stop_failure));
     (is_fenced && role.name != *name).then(|| {
         format!(
-            "service {name}: if its stop fails, fence_on_stop_failure switches the primary of {} off without a demotion, even in a switchover; asynchronous replicas then lack its last writes",
+            "service {name}: if it fails and cannot stop, fence_on_stop_failure switches the primary of {} off without a demotion; asynchronous replicas then lack its last writes",
             role.name.without_role()
         )
     })

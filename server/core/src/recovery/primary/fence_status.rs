@@ -223,6 +223,8 @@ impl Primary {
             (FenceStage::Pending, "its services move away before it is switched off".into())
         } else if member.is_some_and(|member| self.is_fence_target(member)) {
             (FenceStage::Member, "a stop has failed, and the node is fenced as soon as quorum lasts without it".into())
+        } else if let Some(reason) = self.fence_wait(node) {
+            (FenceStage::Member, reason)
         } else if lost.is_empty() && !duties.is_empty() && self.is_exempt_by_maintenance(node, false) {
             (FenceStage::Member, "it is not fenced while it, or a service on it, is in maintenance".into())
         } else if lost.is_empty() {

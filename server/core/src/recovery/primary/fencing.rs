@@ -94,19 +94,6 @@ impl Primary {
             && self.may_fence(&member.host.name)
     }
 
-    /// Returns whether an instance with `fence_on_stop_failure`, or a later member of its group, has failed to stop on a member.
-    fn asks_for_fencing(&self, member: &MemberRecord) -> bool {
-        member.units.values().any(|unit| {
-            // Copies that a probe found do not count: a wrong parameter would switch off one node after the other.
-            unit.safety.is_stuck
-                && !unit.safety.is_from_probe
-                && self.catalog.fencing.duties.get(&unit.slot).is_some_and(|duty| duty.holder.name == member.host.name)
-                && self.service_of(&unit.slot).map_or(unit.safety.asks_for_fencing, |service| {
-                    self.catalog.group_chain(service).any(|definition| definition.safeguards.fence_on_stop_failure)
-                })
-        })
-    }
-
     /// Returns whether a failed stop or start keeps a test from switching a member off.
     fn prevents_test(&self, member: &MemberRecord) -> bool {
         let has_failed = |unit: Option<&UnitReport>| unit.is_some_and(|unit| unit.state == UnitState::Failed);

@@ -148,6 +148,7 @@ impl Primary {
         };
         if self.roles.switchovers.get(&slot).is_some_and(|moving| Some(&moving.to) != request.to.as_ref())
             && !self.awaits_restart(&role)
+            && !(request.is_forced && from.as_ref().is_some_and(|node| self.role_delaying_fence(node) == Some(&role)))
         {
             return Err(refusal("another switchover is under way"));
         }

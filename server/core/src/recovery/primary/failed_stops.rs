@@ -1,0 +1,72 @@
+//! Failed stops that get a member fenced, by `fence_on_stop_failure`. A role is demoted only after its dependents have
+//! ended (P3), so such a fence switches a primary off before any replica has caught up. A failure justifies that loss. A
+//! planned change does not, so its fence waits for an operator (P4).
+
+use alloc::{format, string::String};
+
+use super::{MemberRecord, Primary};
+use crate::{
+    types::{NodeName, ServiceName},
+    wire::UnitReport,
+};
+
+impl Primary {
+    /// Returns whether a member is to be fenced for a failed stop.
+    pub(super) fn asks_for_fencing(&self, member: &MemberRecord) -> bool {
+        member.units.values().any(|unit| self.justifies_fence(unit, member)) && self.protected_role(member).is_none()
+    }
+
+    /// Returns whether an instance with `fence_on_stop_failure`, or a later member of its group, has failed to stop.
+    fn justifies_fence(&self, unit: &UnitReport, member: &MemberRecord) -> bool {
+        // Copies that a probe found do not count: a wrong parameter would switch off one node after the other.
+        unit.safety.is_stuck
+            && !unit.safety.is_from_probe
+            && self.catalog.fencing.duties.get(&unit.slot).is_some_and(|duty| duty.holder.name == member.host.name)
+            && self.service_of(&unit.slot).map_or(unit.safety.asks_for_fencing, |service| {
+                self.catalog.group_chain(service).any(|definition| definition.safeguards.fence_on_stop_failure)
+            })
+    }
+
+    /// Returns a role that works on a member, and cannot be demoted because a planned stop in its group has failed.
+    fn protected_role(&self, member: &MemberRecord) -> Option<&ServiceName> {
+        let node = &member.host.name;
+        let mut stuck = member.units.values().filter(|unit| self.justifies_fence(unit, member));
+        if self.must_evacuate(member) || stuck.any(|unit| unit.safety.stops_after_failure) {
+            return None;
+        }
+        let has_ticket =
+            |ticket: &ServiceName| self.tickets.as_ref().is_none_or(|tickets| tickets.held.contains(ticket));
+        let precedes_stop = |role: &ServiceName| {
+            let is_follower = |unit: &UnitReport| match self.catalog.services.contains_key(&unit.slot.service) {
+                true => self.catalog.is_same_or_later_member(&unit.slot.service, role),
+                // The group of a removed service is unknown.
+                false => true,
+            };
+            member.units.values().any(|unit| unit.safety.is_stuck && is_follower(unit))
+        };
+        let found = self.all_roles().find(|(role, replicas, rules)| {
+            self.has_ready_unit(&role.name, node)
+                && self.has_ready_unit(replicas, node)
+                && self.last_score(replicas, *rules, node).is_none_or(|score| score >= 0)
+                && role.ticket.as_ref().is_none_or(has_ticket)
+                && self.forced_targets(&role.name).next().is_none()
+                && precedes_stop(&role.name)
+        });
+        found.map(|(role, ..)| &role.name)
+    }
+
+    /// Returns the role for whose data a member is not fenced after a failed stop.
+    pub(super) fn role_delaying_fence(&self, node: &NodeName) -> Option<&ServiceName> {
+        let member = self.members.get(node)?;
+        let is_due = member.units.values().any(|unit| self.justifies_fence(unit, member)) && self.would_fence(node);
+        is_due.then(|| self.protected_role(member))?
+    }
+
+    /// Returns the reason why a member is not fenced after a failed stop.
+    pub(in crate::recovery) fn fence_wait(&self, node: &NodeName) -> Option<String> {
+        let name = self.role_delaying_fence(node)?.without_role();
+        Some(format!(
+            "{node} is not fenced while its {name} works as the primary; `quorate service switchover {name} --force` accepts the loss of its last writes"
+        ))
+    }
+}
