@@ -307,3 +307,17 @@ database_test_mariadb_notices_deleted_files() {
   rm -r "$R/n3.disk/var/lib/mysql/mysql"
   await says 'its files in .* are gone' q history
 }
+
+database_test_mariadb_follows_despite_a_damaged_master_info_and_hides_its_password() {
+  start_mariadb_example
+  power n2 off
+  : >"$R/n2.disk/var/lib/mysql/master.info"
+  printf 'hidden%0100d\n' 0 >"$R/n2.disk/etc/mysql/replication-password"
+  power n2 on
+  await says 'it cannot follow: ERROR' q history
+  not says hidden0 q history
+  not says hidden0 q service logs db --node n2
+  echo secret >"$R/n2.disk/etc/mysql/replication-password"
+  q service restart db --node n2
+  writes_on n1 2
+}
