@@ -379,3 +379,28 @@ database_test_postgres_refuses_to_start_without_a_tablespace() {
   ln -s "$R/tablespace" "$R/data/pg_tblspc/16384"
   OCF_RESKEY_pgdata=$R/data exits 1 'tablespace .* is empty' "$HERE/../examples/postgres/pg-rewind"
 }
+
+slow_test_postgres_that_has_lost_a_log_file_does_not_delay_the_promotion() {
+  local old damaged file
+  export AWAIT_SECONDS=180
+  load_example quorate
+  prepare_machines
+  set_up
+  await is_settled
+  old=$(promoted_node) && damaged=$(others "$old" | sed -n 1p)
+  sql "$old" 'create table marks (n int); checkpoint'
+  sql "$old" 'select pg_switch_wal()'
+  sql "$old" 'insert into marks values (1); checkpoint'
+  file=$(sql "$old" 'select pg_walfile_name(pg_current_wal_lsn())')
+  await says '^1$' sql "$damaged" 'select count(*) from marks'
+  sql "$damaged" checkpoint
+  q maintenance on --node "$damaged" --reason test
+  signal_postgres "$damaged" KILL
+  rm "$R/$damaged.disk$DATA/pg_wal/$file"
+  q service stop pg
+  q maintenance off --node "$damaged"
+  await is '.recovery.instances == []' recovery
+  q service start pg
+  await says 'needs a part of the log from a primary' q history
+  await says '^[12]$' sql "$old" "select count(*) from pg_stat_replication where sync_state = 'quorum'"
+}
