@@ -112,7 +112,9 @@ impl Properties {
             }
             (name, ..) if is_listed(BOOKKEEPING, name) => pair.change("not needed: Pacemaker's bookkeeping"),
             (name, ..) if name.ends_with("_REPL_INFO") => {
-                pair.change("not needed: the resource agent records its primary again at the first promotion");
+                pair.refuse(
+                    "it names the last primary, which may have the most data: before the first start, copy it with `quorate attribute set`, and put that node in promoted.preferred",
+                );
             }
             (name, ..) if is_listed(TUNING, name) => pair.change("not needed: it tunes Pacemaker itself"),
             _ => pair.refuse("Quorate has no such cluster property, or not this value"),

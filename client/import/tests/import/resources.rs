@@ -140,10 +140,9 @@ fn hint_for_a_node_attribute_has_the_new_name_of_its_service() {
 }
 
 #[test]
-fn primary_that_a_resource_agent_has_recorded_is_left_out() {
+fn primary_that_a_resource_agent_has_recorded_is_refused() {
     let properties = set("cluster_property_set", "stonith-enabled=false p_redis_REPL_INFO=n1");
-    assert_eq!(
-        refusals(&cluster(&primitive("p_redis", ""), &format!("<crm_config>{properties}</crm_config>"))),
-        [""; 0]
-    );
+    let import = cluster(&primitive("p_redis", ""), &format!("<crm_config>{properties}</crm_config>"));
+    let refused = refusals(&import);
+    assert!(matches!(refused[..], [part] if part.contains("p_redis_REPL_INFO")), "{refused:?}");
 }
