@@ -121,6 +121,10 @@ impl Machine {
     pub(super) fn on_action_request(&mut self, client: Client) {
         if client.request.action == Action::Release {
             self.emit(Event::RoleKilled);
+            // A monitor command that has begun since the kill may hang on what is left, and the release would wait for it.
+            if let Some(job) = self.job.as_ref().filter(|job| job.role == Role::Monitor) {
+                self.kill_job(job.pid);
+            }
         }
         self.actions.queue.push_back(client);
     }

@@ -1,8 +1,11 @@
 //! Tests of services that consist of start, monitor and stop commands.
 
-use std::{fs, process::Command, time::Duration};
+use std::{collections::BTreeMap, fs, process::Command, time::Duration};
 
-use quorate_processes::{Event, Exit, Health, Kind, LapsePolicy, Moment, Program, RightToRun, StopOutcome, StopReason};
+use quorate_processes::{
+    Action, ActionCommand, Event, Exit, Health, Kind, LapsePolicy, Moment, Program, RightToRun, StopOutcome,
+    StopReason, run_action,
+};
 
 use crate::support::{Fixture, TIMEOUT, sh, state, wait_for};
 
@@ -220,4 +223,23 @@ async fn agent_loss_runs_stop_command() {
     drop(service);
     assert_eq!(fixture.read_number("stopped").await, 1);
     fixture.wait_for_cleanup().await;
+}
+
+#[tokio::test]
+async fn release_does_not_wait_for_a_monitor_that_hangs() {
+    let fixture = Fixture::new();
+    let monitor = "[ ! -e hang ] || { echo $$ > monitor; sleep 1000; }";
+    let mut program = commands(&fixture, "true", monitor, "true");
+    if let Kind::Commands { monitor_timeout, .. } = &mut program.kind {
+        *monitor_timeout = Some(Duration::from_secs(1000));
+    }
+    program.actions.insert(Action::Release, ActionCommand { argv: sh("touch released"), timeout: TIMEOUT });
+    let mut service = fixture.start_ready(program).await;
+    fs::write(fixture.file("hang"), "").unwrap();
+    fixture.read_number("monitor").await;
+    let folder = fixture.folder();
+    let release = tokio::time::timeout(TIMEOUT, run_action(&folder, Action::Release, BTreeMap::new())).await;
+    assert_eq!(release, Ok(Ok(String::new())));
+    assert!(fixture.file("released").exists());
+    service.stop().await;
 }
