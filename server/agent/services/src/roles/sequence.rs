@@ -13,6 +13,8 @@ use tokio::{process::Command, time::timeout};
 
 use super::{notification::NodeLists, postgres::Server};
 
+/// The variable with the text that a resource agent prints before the reason of a failure.
+const REASON_PREFIX_VARIABLE: &str = "OCF_EXIT_REASON_PREFIX";
 const SUCCESS: u8 = 0;
 const FAILURE: u8 = 1;
 const NOT_RUNNING: u8 = 7;
@@ -95,8 +97,7 @@ impl Resource {
     /// Starts the resource unpromoted. One that runs already is stopped first: its processes could not be killed in time.
     async fn start(&self) -> Result<u8, String> {
         // The first reason counts for a failed start, so the actions before it must not print one.
-        let without_reason =
-            || BTreeMap::from([("OCF_EXIT_REASON_PREFIX".to_owned(), "before the start: ".to_owned())]);
+        let without_reason = || BTreeMap::from([(REASON_PREFIX_VARIABLE.to_owned(), "before the start: ".to_owned())]);
         let status = Status::of(self.call("monitor", without_reason()).await);
         if matches!(status, Status::Unpromoted | Status::Promoted)
             && let code @ FAILURE.. = self.stop_running(status).await
@@ -236,7 +237,8 @@ impl Resource {
     }
 
     async fn call_within(&self, action: &str, variables: BTreeMap<String, String>, limit: Duration) -> Option<u8> {
-        let mut child = match self.command(action).envs(variables).spawn() {
+        let prefix = variables.get(REASON_PREFIX_VARIABLE).map_or("ocf-exit-reason:", String::as_str);
+        let mut child = match self.command(action).envs(&variables).spawn() {
             Ok(child) => child,
             Err(error) => {
                 eprintln!("ocf-exit-reason:{}: {error}", self.plan.agent);
@@ -244,7 +246,7 @@ impl Resource {
             }
         };
         let Ok(exit) = timeout(limit, child.wait()).await else {
-            eprintln!("ocf-exit-reason:{action} took too long");
+            eprintln!("{prefix}{action} took too long");
             child.id().and_then(|pid| i32::try_from(pid).ok()).into_iter().for_each(kill_tree);
             return None;
         };
