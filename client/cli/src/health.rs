@@ -49,7 +49,11 @@ impl Health {
     /// Adds the services, and a problem for services that should run but do not.
     pub fn add_services(&mut self, statuses: Services) {
         self.problems.extend(services::down_services(&self.best.0, &statuses.defined.services, &statuses.recovery));
-        self.problems.extend(services::fencing_problems(&self.best.0, &statuses.recovery));
+        for problem in services::fencing_problems(&self.best.0, &statuses.recovery) {
+            // A failed stop may also be the reason why its service is down. This entry has the better hint.
+            self.problems.retain(|known| known.text != problem.text);
+            self.problems.push(problem);
+        }
         self.problems.extend(services::late_participants(&self.best.0, &statuses.recovery));
         self.services = Some(statuses);
     }

@@ -85,7 +85,7 @@ fn add_causes<'a>(
             });
         }
         for node in &status.unfenced {
-            let text = format!("{name} may still run on {}, which is lost: {}", node.node_name, node.reason);
+            let text = format!("{name} may still run on {}", describe_unfenced(node, &status.instances));
             diagnosis.causes.push(Cause { node_name: Some(node.node_name.clone()), ..cause("unfenced", text) });
             diagnosis.advice.push("quorate fence list".to_owned());
         }
@@ -180,6 +180,12 @@ pub fn describe_rollout(rollout: &v1::Rollout) -> String {
         rollout.service,
         rollout.queued_nodes.join(", ")
     )
+}
+
+/// Describes a node that is to be fenced. It is lost unless it reports one of these instances.
+pub(super) fn describe_unfenced(node: &v1::NodeFencing, instances: &[&v1::ServiceInstance]) -> String {
+    let is_member = instances.iter().any(|entry| entry.node_name == node.node_name);
+    format!("{}{}: {}", node.node_name, if is_member { "" } else { ", which is lost" }, node.reason)
 }
 
 /// Describes an instance that fails to stop.

@@ -2,7 +2,7 @@
 
 use quorate::v1::{self, InstanceState};
 
-use super::{Cause, Diagnosis, describe_obstacles, is_failing};
+use super::{Cause, Diagnosis, describe_obstacles, diagnosis::describe_unfenced, is_failing};
 use crate::formatting::times;
 
 const SUFFIX: &str = ":promoted";
@@ -74,6 +74,8 @@ pub struct RoleStatus<'a> {
     /// `min_ready` of a single role with a score command.
     needed_scores: Option<usize>,
     is_manual: bool,
+    /// Whether one replica is ready, and another one starts.
+    awaits_start: bool,
 }
 
 impl<'a> RoleStatus<'a> {
@@ -94,7 +96,9 @@ impl<'a> RoleStatus<'a> {
         };
         let own = recovery.instances.iter().filter(|entry| entry.service == service.name);
         let replacements = own.clone().filter(|entry| entry.reason.starts_with("catches up, and does not count"));
+        let has_state = |state: InstanceState| own.clone().any(|entry| entry.state() == state);
         Some(Self {
+            awaits_start: has_state(InstanceState::Ready) && has_state(InstanceState::Starting),
             replacement_nodes: replacements.map(|entry| entry.node_name.as_str()).collect(),
             unknown_role: own
                 .clone()
@@ -151,11 +155,12 @@ impl<'a> RoleStatus<'a> {
             || self.instances.iter().any(|entry| entry.wanted && is_failing(entry) || self.lacks_replica(entry))
     }
 
-    /// Returns whether no instance is promoted, since a demotion or a promotion has yet to finish.
+    /// Returns whether no instance is promoted, since a demotion or a promotion has yet to finish, or waits for a replica
+    /// that starts.
     pub fn is_changing(&self) -> bool {
         let is_busy =
             |entry: &&v1::ServiceInstance| matches!(entry.state(), InstanceState::Stopping | InstanceState::Starting);
-        self.holders().next().is_none() && self.instances.iter().any(is_busy)
+        self.holders().next().is_none() && (self.instances.iter().any(is_busy) || self.awaits_start)
     }
 
     /// Returns whether replicas with a score run, and none of them may be promoted.
@@ -305,7 +310,7 @@ impl<'a> RoleStatus<'a> {
             diagnosis.advice.push(format!("quorate service switchover {service} --to {node} --force --dry-run"));
         }
         for node in self.unfenced.iter().filter(|_| !self.is_manual) {
-            let text = format!("{service} may still be promoted on {}, which is lost: {}", node.node_name, node.reason);
+            let text = format!("{service} may still be promoted on {}", describe_unfenced(node, &self.instances));
             diagnosis.causes.push(cause(None, Some(&node.node_name), text));
         }
         if diagnosis.causes.len() == known {
