@@ -245,6 +245,8 @@ const REGRESSIONS: &[(u64, RunConfig)] = &[
     (51148, RunConfig::ROLES),
     // A halted change went on in the quiet time of the run (P5).
     (63308, RunConfig::ROLES),
+    // A service that was removed during a replacement waited for the score of a node without a replica (promotion).
+    (302_116, RunConfig::ROLES),
 ];
 
 const SMALL: RunConfig = RunConfig::SMALL;

@@ -58,6 +58,14 @@ impl Primary {
         self.recorded_nodes(service).get(node).is_some_and(|id| is_id(id) && *id != self.short_id(node))
     }
 
+    /// Returns whether a member has no replica, and gets none: it has not finished a replacement, and all replicas are placed.
+    pub(super) fn is_surplus(&self, service: &ServiceName, node: &NodeName) -> bool {
+        self.members.contains_key(node)
+            && self.recorded_nodes(service).get(node).is_some_and(|id| !is_id(id))
+            && self.placement.unplaced.range(Slot::all_of(service)).next().is_none()
+            && of_service(&self.placement.units, service).all(|(_, at)| at != node)
+    }
+
     /// Returns the members that take the place of a recorded node, and have yet to catch up.
     fn replacements(&self, service: &ServiceName, count: usize) -> BTreeSet<&NodeName> {
         let recorded = self.recorded_nodes(service);
