@@ -868,6 +868,21 @@ test_replica_that_ends_during_a_demotion_is_out_of_sync_and_risky_changes_are_re
   await in_sync db n1 n2
 }
 
+test_promotion_that_waits_for_a_start_is_reported() {
+  start_cluster
+  on n3 touch /run/hang
+  q service apply - --yes <<<"[services.db]
+    $(daemon db)
+    placement.instances = 3
+    start_timeout = '30m'
+    readiness.command = ['test', '!', '-e', '/run/hang']
+    promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'] }"
+  await says '^! db.* on n3 is starting' q status
+  exits 11 . q status --check
+  on n3 rm /run/hang
+  await promoted_on db .
+}
+
 # fenced_address: promotes db on n1, beside an address with fence_on_stop_failure that cannot stop there.
 fenced_address() {
   start_cluster
@@ -890,7 +905,7 @@ fenced_address() {
 
 # keeps_its_primary: waits until the cluster has decided not to fence n1.
 keeps_its_primary() {
-  AT=n2 await says 'vip/0 fails to stop on n1: .*n1 is not fenced while its db works' q status
+  AT=n2 await says 'vip/0 fails to stop on n1: .*n1 is not fenced, since' q status
   AT=n2 says 'switchover db --force' q fence list
   AT=n2 promoted_on db n1
   not test -s "$R/power-cuts"
@@ -926,6 +941,36 @@ test_failed_stop_in_a_stop_of_the_database_spares_its_primary() {
   q service start db
   AT=n2 q service switchover db --force
   recovers_by_fencing
+}
+
+test_failed_demotion_in_a_switchover_fences_the_primary_only_by_force() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  printf '%s\n' '#!/bin/sh' '[ ! -e /run/busy ] || case $1 in demote | stop) exit 1 ;; esac' \
+    'exec /usr/lib/ocf/resource.d/pacemaker/Stateful "$@"' | install /dev/stdin "$OCF_ROOT/resource.d/lab/Stubborn"
+  apply <<<"[services.db]
+    ocf.agent = 'lab:Stubborn'
+    placement.instances = 3
+    fencing = 'required'
+    fence_on_stop_failure = true
+    promoted = { score = ['echo', '1'], preferred = ['n1'] }"
+  await in_sync db n1 n2 n3
+  on n1 touch /run/busy
+  q service switchover db --to n2
+  AT=n2 await says 'n1 is not fenced, since' q status
+  not test -s "$R/power-cuts"
+  AT=n2 q service switchover db --force
+  await says n1 cat "$R/power-cuts"
+  AT=n2 await promoted_on db .
+}
+
+test_address_that_can_neither_start_nor_stop_gets_its_primary_fenced() {
+  fenced_address
+  on n2 touch /run/broken /run/busy
+  on n1 rm /run/busy
+  q service switchover db --to n2
+  await says n2 cat "$R/power-cuts"
+  await runs_on vip .
 }
 
 test_failed_address_that_cannot_stop_gets_its_primary_fenced() {

@@ -2436,7 +2436,7 @@ pub struct UnitSafety {
     /// True if a later member of its group has failed to stop.
     #[prost(bool, tag = "10")]
     pub precedes_failed_stop: bool,
-    /// True if it is stopping because it has failed.
+    /// With `is_stuck`: true if that stop has followed a failure of the instance.
     #[prost(bool, tag = "11")]
     pub stops_after_failure: bool,
 }
@@ -2600,6 +2600,9 @@ pub struct ReplicaReport {
     /// For a promoted instance: the nodes that were active before the command for `score` began.
     #[prost(string, repeated, tag = "11")]
     pub score_peers: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// True if it was found promoted without the role, and has not been demoted since.
+    #[prost(bool, tag = "12")]
+    pub has_wrong_role: bool,
 }
 impl ::prost::Name for ReplicaReport {
     const NAME: &'static str = "ReplicaReport";

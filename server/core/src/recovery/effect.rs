@@ -267,6 +267,8 @@ pub enum ProcessEventKind {
     Notified,
     /// A replica has another role than the last promotion or demotion has left it in.
     WrongRole(ObservedRole),
+    /// The demotion after a wrong role has succeeded.
+    RoleCorrected,
     /// A probe has ended with a result.
     Probe(ProbeResult),
     /// A probe has ended without a result, for this reason.

@@ -286,11 +286,7 @@ impl Unit {
             token,
             ticket: self.service.ticket.clone(),
             reason: self.reason.clone(),
-            safety: UnitSafety {
-                asks_for_fencing: self.service.safeguards.fence_on_stop_failure,
-                stops_after_failure: self.state == State::Stopping { failed: true },
-                ..self.safety
-            },
+            safety: UnitSafety { asks_for_fencing: self.service.safeguards.fence_on_stop_failure, ..self.safety },
         }
     }
 }

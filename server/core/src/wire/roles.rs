@@ -14,6 +14,8 @@ pub struct ReplicaReport {
     pub follows: Option<BTreeSet<NodeName>>,
     /// Whether it was the last to be promoted, so that no replica has more data.
     pub was_promoted: bool,
+    /// Whether it was found promoted without the role, and has not been demoted since.
+    pub has_wrong_role: bool,
     /// Whether another replica had the role during its run. That tells a failover from a start of all replicas.
     pub has_seen_holder: bool,
     /// For a promoted replica: the nodes that were active before its last score was taken. That score covers all

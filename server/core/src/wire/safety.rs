@@ -24,7 +24,7 @@ pub struct UnitSafety {
     pub loss_time: Duration,
     /// Whether it has failed to stop.
     pub is_stuck: bool,
-    /// Whether it is stopping because it has failed.
+    /// With `is_stuck`: whether that stop has followed a failure of the instance.
     pub stops_after_failure: bool,
     /// Whether this start of the agent has found it running, and has not adopted it.
     pub is_stray: bool,

@@ -91,13 +91,14 @@ impl Replica {
                     self.unit.report(ProcessEventKind::Notified).await;
                 }
                 Some(ReplicaOrder::CancelNotification) => {}
-                Some(ReplicaOrder::Demote) => {
-                    if let Err(reason) = self.execute(Action::Correct, BTreeMap::new()).await {
+                Some(ReplicaOrder::Demote) => match self.execute(Action::Correct, BTreeMap::new()).await {
+                    Ok(_) => self.unit.report(ProcessEventKind::RoleCorrected).await,
+                    Err(reason) => {
                         self.unit
                             .report_unhealthy(format!("it is promoted without the role, and demote failed: {reason}"))
                             .await;
                     }
-                }
+                },
                 Some(ReplicaOrder::CheckEvery(time)) => interval = time,
             }
         }

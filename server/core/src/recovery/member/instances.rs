@@ -69,7 +69,10 @@ impl Member {
             ProcessEventKind::Probe(result) => self.on_probe(now, slot, result, out),
             ProcessEventKind::ProbeOutdated => self.probe_again(&slot.service, out),
             ProcessEventKind::ProbeFailed(reason) => self.on_probe_failure(slot, reason, out),
-            kind @ (ProcessEventKind::Score(_) | ProcessEventKind::Notified | ProcessEventKind::WrongRole(_)) => {
+            kind @ (ProcessEventKind::Score(_)
+            | ProcessEventKind::Notified
+            | ProcessEventKind::WrongRole(_)
+            | ProcessEventKind::RoleCorrected) => {
                 self.on_replica_event(now, &ProcessEvent { slot, run, kind }, out);
             }
             mut kind => {
@@ -202,6 +205,7 @@ impl Member {
             | ProcessEventKind::Score(_)
             | ProcessEventKind::Notified
             | ProcessEventKind::WrongRole(_)
+            | ProcessEventKind::RoleCorrected
             | ProcessEventKind::CannotRun(_) => {}
         }
         let has_failed = |unit: &&Unit| was_live && matches!(unit.state, State::Backoff(_) | State::Failed(_));

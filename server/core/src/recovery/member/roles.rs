@@ -89,7 +89,7 @@ impl Member {
         (role.state != State::Ready).then_some(", in a change of its role; a late promotion or demotion kills it")
     }
 
-    /// Handles a score, the end of a notification, or a wrong role.
+    /// Handles a score, the end of a notification, or a wrong role and its end.
     pub(super) fn on_replica_event(&mut self, now: Instant, event: &ProcessEvent, out: Out<'_>) {
         let ProcessEvent { slot, run, kind } = event;
         let Some(unit) = self.units.get_mut(slot).filter(|unit| unit.run == *run) else { return };
@@ -101,6 +101,7 @@ impl Member {
                 unit.next_score_peers.extend(orders.into_iter().flat_map(|orders| &orders.active).cloned());
             }
             ProcessEventKind::Notified => unit.replica.is_notifying = false,
+            ProcessEventKind::RoleCorrected => unit.replica.has_wrong_role = false,
             ProcessEventKind::WrongRole(role) if unit.is_up() && !unit.keep_sent => {
                 // Somebody else has changed the role, so another replica may have more data.
                 unit.replica.was_promoted &= role == ObservedRole::Failed;
@@ -115,6 +116,7 @@ impl Member {
         let Some(unit) = self.units.get_mut(slot) else { return };
         match (observed, role) {
             (ObservedRole::Promoted, None) => {
+                unit.replica.has_wrong_role = true;
                 // A demoted program replicates from nobody, until it is told of the promoted nodes again.
                 if is_program(&unit.service) {
                     unit.replica.follows = Some(BTreeSet::new());

@@ -21,6 +21,8 @@ use crate::{
 pub(super) const NO_QUORUM: &str = "there is no quorum";
 /// Time beyond the stop timeout after which a stop counts as failed.
 pub(super) const STOP_MARGIN: Duration = Duration::from_secs(1);
+/// That time for a role. A late demotion is no failure yet: the runner kills the replica, and then checks its role.
+const DEMOTION_MARGIN: Duration = Duration::from_secs(5);
 /// Time for which an agent stays after the last stop of a shutdown, so that clients see the result.
 const SHUTDOWN_LINGER: Duration = Duration::from_secs(1);
 
@@ -180,7 +182,8 @@ impl Member {
             ProcessOrder::Stop { slot: slot.clone(), run: unit.run, timeout }
         }));
         (unit.state, unit.deferred_stop) = (State::Stopping { failed }, None);
-        unit.stop_deadline.get_or_insert(now + timeout.max(unit.service.stop_timeout) + STOP_MARGIN);
+        let margin = if slot.service.is_role() { DEMOTION_MARGIN } else { STOP_MARGIN };
+        unit.stop_deadline.get_or_insert(now + timeout.max(unit.service.stop_timeout) + margin);
         self.dirty.insert(slot.clone());
     }
 
@@ -236,6 +239,8 @@ impl Member {
             if unit.stop_deadline.is_some_and(|deadline| deadline <= now)
                 && !core::mem::replace(&mut unit.safety.is_stuck, true)
             {
+                // A runner begins the stop by itself after a failed start, or after the end of its program.
+                unit.safety.stops_after_failure = unit.state != State::Stopping { failed: false };
                 self.needs_report = true;
                 out.push(Effect::Publish(RecoveryUpdate::Failure(FailureKind::Stop, unit.report(slot, None))));
             }

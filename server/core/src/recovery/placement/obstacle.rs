@@ -60,6 +60,8 @@ pub enum Obstacle {
     NoScore,
     /// The instance on this node was started before its service had a role.
     OutdatedInstance(NodeName),
+    /// The instance on this node may be promoted without the role, and has not ended.
+    WrongRole(NodeName),
     /// The replica on the node has this negative score.
     NegativeScore(i64),
     /// The replica may lack data of the one on this node, which has not handed over its role.
@@ -116,6 +118,7 @@ impl fmt::Display for Obstacle {
             Self::GroupMaintenance => {
                 f.write_str("a service beside its instance is in maintenance (see `quorate service list`)")
             }
+            Self::WrongRole(node) => write!(f, "the instance on {node} may accept writes, and has yet to end"),
             Self::OutdatedInstance(node) => write!(f, "the instance on {node} has yet to restart as a replica"),
             Self::Lag(node) => {
                 write!(

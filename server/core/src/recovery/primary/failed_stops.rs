@@ -1,13 +1,13 @@
-//! Failed stops that get a member fenced, by `fence_on_stop_failure`. A role is demoted only after its dependents have
-//! ended (P3), so such a fence switches a primary off before any replica has caught up. A failure justifies that loss. A
+//! Failed stops that get a member fenced, by `fence_on_stop_failure`. If the demotion of a role fails, or the stop of a
+//! dependent (P3), such a fence switches a primary off before any replica has caught up. A failure justifies that loss. A
 //! planned change does not, so its fence waits for an operator (P4).
 
 use alloc::{format, string::String};
 
-use super::{MemberRecord, Primary};
+use super::{MemberRecord, Primary, handover_records::HandoverKind};
 use crate::{
-    types::{NodeName, ServiceName},
-    wire::UnitReport,
+    types::{NodeName, ServiceName, service::RoleRules},
+    wire::{UnitReport, UnitState},
 };
 
 impl Primary {
@@ -27,32 +27,40 @@ impl Primary {
             })
     }
 
-    /// Returns a role that works on a member, and cannot be demoted because a planned stop in its group has failed.
+    /// Returns a role whose last writes a fence of this member would lose in a planned change.
     fn protected_role(&self, member: &MemberRecord) -> Option<&ServiceName> {
-        let node = &member.host.name;
-        let mut stuck = member.units.values().filter(|unit| self.justifies_fence(unit, member));
-        if self.must_evacuate(member) || stuck.any(|unit| unit.safety.stops_after_failure) {
-            return None;
-        }
         let has_ticket =
             |ticket: &ServiceName| self.tickets.as_ref().is_none_or(|tickets| tickets.held.contains(ticket));
-        let precedes_stop = |role: &ServiceName| {
-            let is_follower = |unit: &UnitReport| match self.catalog.services.contains_key(&unit.slot.service) {
-                true => self.catalog.is_same_or_later_member(&unit.slot.service, role),
-                // The group of a removed service is unknown.
-                false => true,
-            };
-            member.units.values().any(|unit| unit.safety.is_stuck && is_follower(unit))
-        };
         let found = self.all_roles().find(|(role, replicas, rules)| {
-            self.has_ready_unit(&role.name, node)
-                && self.has_ready_unit(replicas, node)
-                && self.last_score(replicas, *rules, node).is_none_or(|score| score >= 0)
+            !self.must_evacuate(member)
                 && role.ticket.as_ref().is_none_or(has_ticket)
                 && self.forced_targets(&role.name).next().is_none()
-                && precedes_stop(&role.name)
+                && (self.awaits_planned_stop(replicas, *rules, member)
+                    || self.is_in_planned_demotion(&role.name, &member.host.name))
         });
         found.map(|(role, ..)| &role.name)
+    }
+
+    /// Returns whether a promoted replica works, and a planned stop in the group of its role has failed.
+    fn awaits_planned_stop(&self, replicas: &ServiceName, rules: RoleRules, member: &MemberRecord) -> bool {
+        let (role, node) = (replicas.role(), &member.host.name);
+        let mut stuck = member.units.values().filter(|unit| self.justifies_fence(unit, member));
+        // The group of a removed service is unknown.
+        let is_follower = |unit: &UnitReport| {
+            self.service_of(&unit.slot).is_none() || self.catalog.is_same_or_later_member(&unit.slot.service, &role)
+        };
+        self.has_ready_unit(&role, node)
+            && self.has_ready_unit(replicas, node)
+            && self.last_score(replicas, rules, node).is_none_or(|score| score >= 0)
+            && stuck.clone().any(is_follower)
+            && stuck.all(|unit| !unit.safety.stops_after_failure)
+    }
+
+    fn is_in_planned_demotion(&self, role: &ServiceName, node: &NodeName) -> bool {
+        self.units_in(role, &[UnitState::Stopping]).any(|(_, at)| at == node)
+            && self
+                .known_handover(role)
+                .is_some_and(|record| record.node == *node && record.kind != HandoverKind::Unplanned)
     }
 
     /// Returns the role for whose data a member is not fenced after a failed stop.
@@ -66,7 +74,7 @@ impl Primary {
     pub(in crate::recovery) fn fence_wait(&self, node: &NodeName) -> Option<String> {
         let name = self.role_delaying_fence(node)?.without_role();
         Some(format!(
-            "{node} is not fenced while its {name} works as the primary; `quorate service switchover {name} --force` accepts the loss of its last writes"
+            "{node} is not fenced, since a planned change has yet to hand {name} over; `quorate service switchover {name} --force` accepts the loss of its last writes"
         ))
     }
 }

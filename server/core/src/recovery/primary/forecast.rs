@@ -233,7 +233,11 @@ impl Primary {
     }
 
     /// Undoes the planned moves from or to these nodes that have not happened yet, so that the forecast lists them.
-    fn undo_pending_moves(&self, mut placement: TargetPlacement, nodes: &BTreeSet<NodeName>) -> TargetPlacement {
+    pub(super) fn undo_pending_moves(
+        &self,
+        mut placement: TargetPlacement,
+        nodes: &BTreeSet<NodeName>,
+    ) -> TargetPlacement {
         for (unit, node) in self.reported_units().filter(|(unit, _)| unit.state.is_live()) {
             let is_pending_move = |(slot, at): &(Slot, NodeName)| {
                 *slot == unit.slot && (nodes.contains(node) || nodes.contains(at)) && !self.is_live_on(slot, at)

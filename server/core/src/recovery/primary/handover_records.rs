@@ -167,7 +167,7 @@ impl Primary {
     }
 
     /// Returns the record of the last evaluation, or else of an earlier primary.
-    fn known_handover(&self, role: &ServiceName) -> Option<HandoverRecord> {
+    pub(super) fn known_handover(&self, role: &ServiceName) -> Option<HandoverRecord> {
         self.roles.handover_records.get(role).cloned().unwrap_or_else(|| HandoverRecord::read(&self.catalog, role))
     }
 

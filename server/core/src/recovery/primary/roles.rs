@@ -201,6 +201,7 @@ impl Primary {
         // An instance from before the service had a role may accept writes, and has no score.
         let mut live = self.units_in(replicas, &[UnitState::Starting, UnitState::Ready, UnitState::Stopping]);
         let outdated = live.find(|(unit, node)| unit.version != 0 && self.replica(replicas, node).is_none());
+        let rival = self.rival_node(replicas);
         let best = self.awaited_node(role, replicas).or_else(|| self.retained_node(role).cloned());
         let best = self.missing_in_sync_node(replicas, &comparable).or(best);
         let unreached = self.unreached_node(role).map(|node| (score(&node), node));
@@ -212,6 +213,9 @@ impl Primary {
         for (_, node) in self.units_in(replicas, &[UnitState::Ready]).filter(is_staying) {
             let fitness = match score(node) {
                 _ if let Some((_, other)) = outdated => Eligibility::Barred(Obstacle::OutdatedInstance(other.clone())),
+                _ if let Some(other) = rival.filter(|_| !is_forced(node)) => {
+                    Eligibility::Barred(Obstacle::WrongRole(other.clone()))
+                }
                 None => Eligibility::Barred(Obstacle::NoScore),
                 Some(score @ ..0) => Eligibility::Barred(Obstacle::NegativeScore(score)),
                 _ if let Some(best) = best.clone().filter(|best| best != node && !is_forced(node)) => {
@@ -245,6 +249,16 @@ impl Primary {
             all.insert(node.clone(), negative.map_or(Eligibility::Promoted, Eligibility::Barred));
         }
         all
+    }
+
+    /// Returns a node whose replica is stopping, and may be promoted without the role (P1): its demotion has failed, or
+    /// only a probe has found it. An election does not wait for such a replica.
+    fn rival_node<'a>(&'a self, replicas: &'a ServiceName) -> Option<&'a NodeName> {
+        let may_be_promoted = |(unit, node): &(&UnitReport, &NodeName)| {
+            self.replica(replicas, node).is_some_and(|state| state.has_wrong_role)
+                || unit.safety.is_from_probe && unit.safety.is_stuck
+        };
+        self.units_in(replicas, &[UnitState::Stopping]).find(may_be_promoted).map(|(_, node)| node)
     }
 
     /// Returns the best replica in maintenance, unless the last holder has all data. It takes no part in elections, but

@@ -148,7 +148,7 @@ impl Primary {
         };
         if self.roles.switchovers.get(&slot).is_some_and(|moving| Some(&moving.to) != request.to.as_ref())
             && !self.awaits_restart(&role)
-            && !(request.is_forced && from.as_ref().is_some_and(|node| self.role_delaying_fence(node) == Some(&role)))
+            && !(request.is_forced && self.members.keys().any(|node| self.role_delaying_fence(node) == Some(&role)))
         {
             return Err(refusal("another switchover is under way"));
         }
@@ -237,7 +237,15 @@ impl Primary {
         simulated.begin_switchover(slot.clone(), to.clone(), cause);
         simulated.update_placement();
         if simulated.placement.units.contains(&(slot.clone(), to.clone())) {
-            let mut changes = placement_diff(&self.placement, &simulated.placement, &self.catalog);
+            // An earlier move of the role may not have taken effect.
+            let holders = self.reported_units().filter(|(unit, node)| {
+                unit.slot == *slot
+                    && unit.state.is_live()
+                    && !self.placement.units.contains(&(slot.clone(), (*node).clone()))
+            });
+            let current =
+                self.undo_pending_moves(self.placement.clone(), &holders.map(|(_, node)| node.clone()).collect());
+            let mut changes = placement_diff(&current, &simulated.placement, &self.catalog);
             changes.extend(simulated.forecast_restarts(false));
             return Ok(changes);
         }

@@ -272,7 +272,10 @@ impl World {
                 self.check_replica(host, &process, score);
                 return later(self, CHECK_INTERVAL, step);
             }
-            RoleStep::Correct => return self.roles.replicas[host].wrong_since = None,
+            RoleStep::Correct => {
+                self.roles.replicas[host].wrong_since = None;
+                return self.report_replica(host, &process, ProcessEventKind::RoleCorrected);
+            }
             RoleStep::Prepare(_) if is_program => self.print_score(host, &process, score),
             RoleStep::Prepare(true) => {}
             RoleStep::Prepare(false) => {

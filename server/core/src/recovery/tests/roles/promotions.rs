@@ -11,6 +11,24 @@ fn p6_corrected_replica_follows_again() {
 }
 
 #[test]
+fn p1_failover_waits_only_for_a_stopping_replica_that_may_be_promoted() {
+    for is_corrected in [false, true] {
+        let mut cluster = Cluster::with_role();
+        let (primary, rival) = (cluster.replica_on("n1").unwrap(), cluster.replica_on("n3").unwrap());
+        cluster.run_with_scores([9, 9, 9], 5);
+        cluster.slow_stops.insert("db".into());
+        cluster.report_fact(&node("n3"), &rival, ProcessEventKind::WrongRole(ObservedRole::Promoted));
+        if is_corrected {
+            cluster.report_fact(&node("n3"), &rival, ProcessEventKind::RoleCorrected);
+        }
+        cluster.report_fact(&node("n3"), &rival, ProcessEventKind::Unhealthy("it is broken".into()));
+        cluster.report_fact(&node("n1"), &primary, ProcessEventKind::WrongRole(ObservedRole::Unpromoted));
+        cluster.run_with_scores([9, 9, 9], 60);
+        assert_eq!(cluster.take_promotions().len(), usize::from(is_corrected));
+    }
+}
+
+#[test]
 fn p2_second_promotion_on_one_node_has_a_higher_token() {
     let mut cluster = Cluster::with_role();
     let path = instance_path(&Slot { service: name("db").role(), index: 0 }).unwrap();
