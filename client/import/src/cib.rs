@@ -54,6 +54,8 @@ struct Converter<'a> {
     service_names: BTreeMap<&'a str, String>,
     /// The node attributes that have become labels, each with its name and the index of its node.
     labels: Vec<(&'a Element, &'a str, usize)>,
+    /// The properties that name the last primary of a resource, each with its name.
+    primary_records: Vec<(&'a Element, &'a str)>,
     properties: Properties,
     operation_defaults: Pairs<'a>,
     steps: Cell<usize>,
@@ -76,6 +78,7 @@ pub fn convert(root: &Element, cluster: &mut Cluster) -> Result<(), Error> {
         names,
         service_names: BTreeMap::new(),
         labels: Vec::new(),
+        primary_records: Vec::new(),
         properties: Properties::default(),
         operation_defaults: Pairs::default(),
         steps: Cell::new(0),
@@ -84,6 +87,7 @@ pub fn convert(root: &Element, cluster: &mut Cluster) -> Result<(), Error> {
     converter.read_nodes(configuration);
     converter.read_resources(configuration);
     converter.mark_labels();
+    converter.mark_primary_records();
     converter.read_levels(configuration);
     converter.read_constraints(configuration);
     converter.refuse_conflicts();

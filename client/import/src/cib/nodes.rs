@@ -88,18 +88,21 @@ impl<'a> Converter<'a> {
         }
     }
 
-    /// Marks the attributes that have become labels. Resource agents put the name of their service into that of an attribute.
+    /// Returns the new name of an attribute. Resource agents put the name of their service into it.
+    pub(super) fn attribute_name(&self, name: &str) -> String {
+        let splits = name.match_indices(['_', '-']).map(|(at, _)| at);
+        let service = |id: &str| self.service_names.get(id);
+        let by_prefix = splits.clone().rev().find_map(|at| Some(format!("{}{}", service(&name[..at])?, &name[at..])));
+        let by_suffix = || splits.clone().find_map(|at| Some(format!("{}{}", &name[..=at], service(&name[at + 1..])?)));
+        by_prefix.or_else(by_suffix).unwrap_or_else(|| name.to_owned())
+    }
+
+    /// Marks the attributes that have become labels.
     pub(super) fn mark_labels(&self) {
         for (pair, name, node) in &self.labels {
-            let splits = name.match_indices(['_', '-']).map(|(at, _)| at);
-            let service = |id: &str| self.service_names.get(id);
-            let by_prefix =
-                splits.clone().rev().find_map(|at| Some(format!("{}{}", service(&name[..at])?, &name[at..])));
-            let by_suffix =
-                || splits.clone().find_map(|at| Some(format!("{}{}", &name[..=at], service(&name[at + 1..])?)));
             pair.change(format!(
                 "a label; if a resource agent reads it, also run `quorate attribute set {} VALUE --node {}`",
-                by_prefix.or_else(by_suffix).as_deref().unwrap_or(name),
+                self.attribute_name(name),
                 self.cluster.nodes[*node].name
             ));
         }

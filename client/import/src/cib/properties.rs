@@ -40,8 +40,19 @@ impl<'a> Converter<'a> {
                     pair.change("corosync.conf names the cluster")
                 }
                 ("cluster-name", _) => mark_name(pair, "cluster", value, self.cluster.name.insert(normalize(value))),
+                _ if name.ends_with("_REPL_INFO") => self.primary_records.push((pair, name)),
                 _ => self.properties.read(name, value, pair),
             }
+        }
+    }
+
+    /// Marks the properties in which resource agents have recorded their primaries. Needs the names of the services.
+    pub(super) fn mark_primary_records(&self) {
+        for (pair, name) in &self.primary_records {
+            pair.refuse(format!(
+                "it names the last primary, which may have the most data: before the first start, put that node in promoted.preferred, and run `quorate attribute set {} VALUE`",
+                self.attribute_name(name)
+            ));
         }
     }
 }
@@ -111,11 +122,6 @@ impl Properties {
                 self.inactive = Some(refused(pair));
             }
             (name, ..) if is_listed(BOOKKEEPING, name) => pair.change("not needed: Pacemaker's bookkeeping"),
-            (name, ..) if name.ends_with("_REPL_INFO") => {
-                pair.refuse(
-                    "it names the last primary, which may have the most data: before the first start, copy it with `quorate attribute set`, and put that node in promoted.preferred",
-                );
-            }
             (name, ..) if is_listed(TUNING, name) => pair.change("not needed: it tunes Pacemaker itself"),
             _ => pair.refuse("Quorate has no such cluster property, or not this value"),
         }

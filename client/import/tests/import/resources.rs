@@ -145,4 +145,6 @@ fn primary_that_a_resource_agent_has_recorded_is_refused() {
     let import = cluster(&primitive("p_redis", ""), &format!("<crm_config>{properties}</crm_config>"));
     let refused = refusals(&import);
     assert!(matches!(refused[..], [part] if part.contains("p_redis_REPL_INFO")), "{refused:?}");
+    let report = text(&import, "report.txt");
+    assert!(report.contains("`quorate attribute set p-redis_REPL_INFO VALUE`"), "{report}");
 }
