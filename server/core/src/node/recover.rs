@@ -12,7 +12,7 @@ use crate::{
         self, Directive, ENDING_TICKETS_PREFIX, ForecastScenario, ParticipantCall, ParticipantSpec, PlacementHost,
         PlannedChange, Recovery, SiteSurvey, TICKETS_PREFIX, Tickets,
     },
-    types::{Candidacy, Epoch, Identity, Instant, Networks, Now, Path, ServiceName},
+    types::{Candidacy, Epoch, Identity, Instant, Networks, Now, Path, ServiceName, service::UNTIL_FREED},
     wire::{Payload, Phase, SiteState},
 };
 
@@ -121,11 +121,12 @@ impl Node {
         self.recovery.set_site_state(state);
     }
 
-    /// Passes the names that are reserved for former holders to recovery.
+    /// Passes the names that only an operator can free to recovery.
     pub(super) fn sync_reserved(&mut self) {
         let state = self.coordination.state();
         let name = |path: &Path| state.and_then(|(state, _)| state.name(path.as_str()));
-        self.recovery.mark_reserved(|path| name(path).is_some_and(|name| name.reservation.is_some()));
+        let reservation = |path: &Path| name(path)?.reservation;
+        self.recovery.mark_reserved(|path| reservation(path).is_some_and(|found| found.time == UNTIL_FREED));
     }
 
     /// The members of the view, as services are placed on them.

@@ -209,12 +209,13 @@ impl Member {
     }
 
     /// Marks the instances that wait for an operator to free their names. `is_reserved` returns whether a name is
-    /// reserved for a former holder.
+    /// reserved until then. The definition may have lost its manual failover since.
     pub fn mark_reserved(&mut self, is_reserved: impl Fn(&Path) -> bool) {
-        let awaits_manual_name =
-            |unit: &Unit| unit.state == State::Claiming && unit.service.failover == Failover::Manual;
-        for (slot, unit) in self.units.iter_mut().filter(|(_, unit)| awaits_manual_name(unit)) {
+        for (slot, unit) in self.units.iter_mut().filter(|(_, unit)| unit.state == State::Claiming) {
             let path = claims::path(slot).filter(&is_reserved);
+            if path.is_none() && unit.service.failover == Failover::Auto && !unit.reason.starts_with(AWAITS_OPERATOR) {
+                continue;
+            }
             let reason = path.map_or(String::new(), |path| format!("{AWAITS_OPERATOR} (see `quorate free {path}`)"));
             if unit.reason != reason {
                 unit.set_reason(&reason);

@@ -86,6 +86,8 @@ pub struct PlacementFacts {
     pub quorum_ends: bool,
     /// The services of replicas that run on beside their roles after a failed handover, with their nodes.
     pub retained_replicas: BTreeMap<ServiceName, NodeName>,
+    /// The replicas that run on because their definition suits no node, by service and node.
+    pub halted_replicas: BTreeSet<(ServiceName, NodeName)>,
     /// Services that run on a node that their definitions may no longer select, to finish a handover.
     pub former_hosts: BTreeMap<ServiceName, NodeName>,
     /// The nodes that have the data of a service. Each keeps one instance for itself, even while it is absent.

@@ -184,8 +184,11 @@ impl Placer<'_> {
         if !is_former_host && self.lacks_data(service, slots, host) {
             return Some(Obstacle::NoData);
         }
-        let is_retained = |with| service.name.is_role() && self.facts.retained_replicas.get(with) == Some(&host.name);
-        if let Some(with) = placement.with.as_ref().filter(|with| !self.is_placed_on(with, host) && !is_retained(*with))
+        let is_retained = |with: &ServiceName| match service.name.is_role() {
+            true => self.facts.retained_replicas.get(with) == Some(&host.name),
+            false => self.facts.halted_replicas.contains(&(with.clone(), host.name.clone())),
+        };
+        if let Some(with) = placement.with.as_ref().filter(|with| !self.is_placed_on(with, host) && !is_retained(with))
         {
             return Some(Obstacle::MissingColocated(with.clone()));
         }

@@ -148,8 +148,18 @@ impl Primary {
             && self.promoted_nodes(role).iter().all(|holder| holder == node)
             && !self.must_evacuate(&self.members[node])
             && self.awaited_node(role, replicas).is_none_or(|awaited| awaited == *node)
-            && !self.active_nodes(replicas).iter().filter(counts).any(has_data)
+            && (self.drained_holder_without_score(role) == Some(node) || !self.active_nodes(replicas).iter().filter(counts).any(has_data))
             && (was_promoted(node) || self.former_holders(replicas).is_empty())
+    }
+
+    /// Returns the drained node of a promoted replica whose score command fails. No successor could be compared with it.
+    fn drained_holder_without_score<'a>(&'a self, role: &'a ServiceName) -> Option<&'a NodeName> {
+        let (replicas, rules) = self.single_role_with_score(role)?;
+        self.ready_node(role).filter(|node| {
+            self.catalog.drained.contains_key(*node)
+                && self.score(replicas, rules, node).is_none()
+                && self.forced_targets(role).next().is_none()
+        })
     }
 
     /// Returns the instances that are due to stop, among a replica and all that it requires on its node.
@@ -171,11 +181,16 @@ impl Primary {
         due
     }
 
-    /// Ends the waits that are over. Runs before placement.
+    /// Ends the waits that are over, and begins those of handovers that could only fail. Runs before placement.
     pub(super) fn end_failed_handovers(&mut self) {
         let mut all = core::mem::take(&mut self.roles.failed_handovers);
         all.retain(|role, handover| self.is_still_needed(role, handover));
         self.roles.failed_handovers = all;
+        for role in Vec::from_iter(self.all_roles().map(|(role, ..)| role.name.clone())) {
+            if let Some(holder) = self.drained_holder_without_score(&role).cloned() {
+                self.retain_best_replica(&role, |_, _, node| *node == holder);
+            }
+        }
     }
 
     fn retained_replicas(&self) -> impl Iterator<Item = (&ServiceName, &(Slot, NodeName))> {
@@ -212,9 +227,15 @@ impl Primary {
 
     /// Keeps a promoted replica on a node that its definition no longer selects, until one is ready on a selected node.
     pub(super) fn add_successor_facts(&self, facts: &mut PlacementFacts) {
-        for (role, replicas, _) in self.all_roles().filter(|_| !self.roles.assumes_replicas) {
+        for (role, replicas, _) in self.all_roles() {
             let service = self.catalog.services.get(replicas).filter(|service| !service.is_single());
             let Some((service, holder)) = service.zip(self.ready_node(&role.name)) else { continue };
+            if self.suits_no_node(service) {
+                let ready = self.units_in(replicas, &[UnitState::Ready]);
+                facts.halted_replicas.extend(ready.map(|(_, node)| (replicas.clone(), node.clone())));
+            } else if self.roles.assumes_replicas {
+                continue;
+            }
             if !self.is_selected(service, holder)
                 && (self.members.keys().any(|node| !self.is_excluded(replicas, node)) || self.suits_no_node(service))
                 && self.active_nodes(replicas).iter().all(|node| self.is_excluded(replicas, node))

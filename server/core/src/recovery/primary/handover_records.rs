@@ -105,11 +105,22 @@ impl Primary {
     /// Returns the nodes whose replicas were promoted last, and are to give up the role for a change.
     fn due_holders<'a>(&'a self, role: &ServiceName, replicas: &'a ServiceName) -> Vec<&'a NodeName> {
         let is_moving = self.roles.switchovers.range(Slot::all_of(role)).next().is_some();
+        let is_restarted = |node: &NodeName| {
+            self.units_in(role, &[UnitState::Ready]).any(|(unit, at)| {
+                let is_queued = self.rollouts.queued.contains(&(unit.slot.clone(), at.clone()));
+                at == node
+                    && !is_queued
+                    && (!self.is_current(unit) || self.restarts.contains(&(unit.slot.clone(), at.clone())))
+            })
+        };
         let due = self.units_in(replicas, &[UnitState::Ready]).filter(|(unit, node)| {
             let at = (unit.slot.clone(), (*node).clone());
             self.replica(replicas, node).is_some_and(|state| state.was_promoted)
                 && !self.must_evacuate(&self.members[*node])
-                && (is_moving || self.roles.ending.contains(&at) || !self.due_units(&at).is_empty())
+                && (is_moving
+                    || is_restarted(node)
+                    || self.roles.ending.contains(&at)
+                    || !self.due_units(&at).is_empty())
         });
         due.map(|(_, node)| node).chain(self.retained_node(role)).collect()
     }

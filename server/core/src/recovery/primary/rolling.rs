@@ -82,6 +82,7 @@ impl Primary {
             let must_wait =
                 awaited.contains(&service.name) || self.catalog.group_chain(service).skip(1).any(is_on_probation);
             self.advance_rollout(service, units, must_wait, &blocked, &mut rollouts);
+            self.queue_role(service, &mut rollouts);
             self.block_requirements(service, units, &rollouts, &mut blocked);
             if self.catalog.requirements(service).next().is_some()
                 && (awaited.contains(&service.name) || self.is_restarting(service, units))
@@ -90,6 +91,22 @@ impl Primary {
             }
         }
         rollouts
+    }
+
+    /// Keeps a single role with an earlier definition until the turn of its replica, and while another replica starts.
+    /// Its next promotion would wait for those.
+    fn queue_role(&self, replicas: &Service, rollouts: &mut Rollouts) {
+        let Some(role) = replicas.role().filter(|role| role.is_single()) else { return };
+        let is_starting = self.units_in(&replicas.name, &[UnitState::Starting]).next().is_some();
+        for (unit, node) in self.units_in(&role.name, &[UnitState::Ready]) {
+            let is_replica_queued = of_service(&rollouts.queued, &replicas.name).any(|(_, at)| at == node);
+            let at = (unit.slot.clone(), node.clone());
+            if !self.is_current(unit) && self.placement.units.contains(&at) && (is_replica_queued || is_starting) {
+                rollouts.queued.insert(at);
+                let failure = rollouts.halted.get(&replicas.name).cloned();
+                rollouts.halted.extend(failure.map(|slot| (role.name.clone(), slot)));
+            }
+        }
     }
 
     /// Returns whether an instance of a service is between its stop and the evidence that it works. This state ends

@@ -236,6 +236,11 @@ impl Primary {
         let mut simulated = self.clone();
         simulated.begin_switchover(slot.clone(), to.clone(), cause);
         simulated.update_placement();
+        // The move may leave a follower of another role without a node.
+        for (role, replicas, rules) in self.all_roles().filter(|(role, ..)| role.name != slot.service) {
+            simulated.follow_stranded_members(self.started_at, &role.name, replicas, rules);
+        }
+        simulated.update_placement();
         if simulated.placement.units.contains(&(slot.clone(), to.clone())) {
             // An earlier move of the role may not have taken effect.
             let holders = self.reported_units().filter(|(unit, node)| {

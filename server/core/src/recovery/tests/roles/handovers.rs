@@ -463,3 +463,31 @@ fn u8_rolling_change_waits_until_a_restarted_replica_has_caught_up_or_its_time_i
         assert_eq!(Vec::from_iter(cluster.take_promotions().iter().map(|host| host == "n1")), [score < 9], "{log:?}");
     }
 }
+
+#[test]
+fn p4_restart_of_the_role_waits_for_the_score_of_its_replica() {
+    let role = Slot { service: name("db").role(), index: 0 };
+    for restart in [Directive::Restart(name("db").role()), Directive::RestartInstance(role, None)] {
+        let mut cluster = Cluster::with_role();
+        cluster.run_with_scores([9; 3], 5);
+        cluster.run_with_scores([FAILS, 9, 9], 5);
+        cluster.direct(restart).unwrap();
+        cluster.run_with_scores([FAILS, 9, 9], 20);
+        assert_eq!(cluster.take_promotions(), [""; 0]);
+        cluster.run_with_scores([20, 9, 9], 20);
+        assert_eq!(cluster.take_promotions(), ["n1"]);
+    }
+}
+
+#[test]
+fn u9_drain_keeps_a_primary_until_it_has_a_score() {
+    let mut cluster = Cluster::with_role();
+    cluster.run_with_scores([9; 3], 5);
+    cluster.run_with_scores([FAILS, 9, 9], 5);
+    drain(&mut cluster);
+    cluster.run_with_scores([FAILS, 9, 9], 20);
+    assert!(cluster.log.iter().all(|line| !line.contains("stop")), "{:?}", cluster.log);
+    cluster.run_with_scores([9; 3], 20);
+    assert_eq!(cluster.take_promotions().len(), 1);
+    assert_eq!(cluster.replica_on("n1"), None);
+}

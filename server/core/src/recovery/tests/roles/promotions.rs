@@ -313,3 +313,68 @@ fn p5_failing_task_moves_the_role_only_if_a_service_requires_it() {
         assert_eq!(cluster.take_promotions().len(), usize::from(is_required));
     }
 }
+
+#[test]
+fn u8_role_with_a_new_definition_waits_for_the_turn_of_its_replica() {
+    let mut cluster = Cluster::with_role();
+    cluster.run_with_scores([9; 3], 5);
+    cluster.hangs.extend(["n2", "n3"].map(|host| (node(host), "db".into())));
+    let loss_timeout = Duration::from_secs(1);
+    let role = Service { loss_timeout, ..Service::clone(database(3).role().unwrap()) };
+    let database = Service { loss_timeout, promotion: Promotion::Replicas(role.into()), ..database(3) };
+    cluster.edit(vec![Edit::Put(database.into())]);
+    cluster.run_with_scores([9; 3], 10);
+    let log = cluster.take_log();
+    assert!(log.iter().all(|line| !line.starts_with("n1: stop")), "{log:?}");
+
+    cluster.hangs.clear();
+    for host in ["n2", "n3"] {
+        cluster.mark_ready(&node(host), &cluster.replica_on(host).unwrap());
+    }
+    cluster.run_with_scores([9; 3], 120);
+    assert_eq!((cluster.take_promotions().len(), cluster.stage()), (1, Stage::Recovered));
+}
+
+#[test]
+fn u9_definition_that_suits_no_node_stops_no_follower_of_the_replicas() {
+    let mut reader = service("reader", &[]);
+    (reader.placement.with, reader.placement.apart) = (Some(name("db")), vec![name("db").role()]);
+    reader.after = vec![name("db").role()];
+    let mut cluster = Cluster::new(&NODES, vec![database(3), address(), reader]);
+    cluster.start_in_sync([9, 5, 5]);
+    assert!(cluster.host("reader").is_some());
+    cluster.take_log();
+    let mut database = database(3);
+    (database.placement.preferred, database.placement.only_preferred) = (vec![node("n9")], true);
+    cluster.edit(vec![Edit::Put(database.into())]);
+    cluster.run_with_scores([9; 3], 10);
+    assert!(cluster.log.iter().all(|line| !line.contains("stop")), "{:?}", cluster.log);
+}
+
+#[test]
+fn u9_plan_of_a_switchover_has_the_role_that_must_make_room() {
+    let promotion = Promotion::Role(RoleRules::new(1, true));
+    let mut role = Service { name: name("other").role(), promotion, ..service("other", &["other"]) };
+    (role.placement.with, role.placement.preferred) = (Some(name("other")), vec![node("n2")]);
+    let mut other = Service { promotion: Promotion::Replicas(role.into()), ..service("other", &[]) };
+    other.placement.count = Count::Exactly(3);
+    let (requires, after) = (vec![name("other").role()], vec![name("db").role()]);
+    let mut follower = Service { requires, after, ..service("follower", &[]) };
+    (follower.placement.with, follower.placement.apart) = (Some(name("other").role()), vec![name("db").role()]);
+    let mut cluster = Cluster::with_role();
+    cluster.edit(vec![Edit::Put(other.into()), Edit::Put(follower.into())]);
+    for _ in 0..50 {
+        for (host, slot) in
+            Vec::from_iter(cluster.running.keys().filter(|(_, slot)| slot.service == name("other")).cloned())
+        {
+            cluster.report_fact(&host, &slot, ProcessEventKind::Score(Some(1)));
+        }
+        cluster.run_with_scores([9; 3], 1);
+    }
+    let to = cluster.host("follower").map(|host| node(&host));
+    assert!(to.is_some());
+    let request = Switchover { service: name("db"), from: None, to, is_forced: false };
+    let plan = cluster.nodes[&cluster.primary()].plan_switchover(&request).unwrap();
+    assert!(plan.changes.iter().any(|change| change.slot.service == name("other").role()), "{plan:?}");
+    assert!(plan.changes.iter().all(|change| change.to.is_some()), "{plan:?}");
+}
