@@ -141,6 +141,10 @@ impl Primary {
         };
         let is_broken =
             || self.fails_to_promote(role, node) || !was_promoted(node) && self.score(replicas, rules, node).is_none();
+        let has_successor = || {
+            self.drained_holder_without_score(role) != Some(node)
+                && self.active_nodes(replicas).iter().filter(counts).any(has_data)
+        };
         self.unit(slot, node).is_some_and(|unit| unit.state == UnitState::Ready)
             && !self.due_units(&handover.replica).is_empty()
             // A restart in place keeps the data, and may repair the replica.
@@ -148,7 +152,7 @@ impl Primary {
             && self.promoted_nodes(role).iter().all(|holder| holder == node)
             && !self.must_evacuate(&self.members[node])
             && self.awaited_node(role, replicas).is_none_or(|awaited| awaited == *node)
-            && (self.drained_holder_without_score(role) == Some(node) || !self.active_nodes(replicas).iter().filter(counts).any(has_data))
+            && !has_successor()
             && (was_promoted(node) || self.former_holders(replicas).is_empty())
     }
 
