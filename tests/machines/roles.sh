@@ -267,6 +267,7 @@ test_two_primaries_become_one_only_by_their_scores() {
   echo 3 >"$R/n1.score" && echo 2 >"$R/n2.score" && echo 1 >"$R/n3.score"
   database 2 | apply
   exits 5 'promoted already' q service switchover db --from n1 --to n2
+  exits 4 "'other' does not exist, or has no promoted role" q service switchover other
   echo 4 >"$R/n2.score"
   database 1 | says 'the most data' q service apply - --yes
   q service stop db --wait=90s

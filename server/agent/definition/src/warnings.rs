@@ -48,6 +48,7 @@ pub fn warnings(from: &v1::Service) -> Vec<String> {
     unused
         .chain(data_loss(from))
         .chain(min_ready_warning(from))
+        .chain(single_node_warning(from))
         .chain(grace_warning(from))
         .map(|text| format!("service {}: {text}", from.name))
         .collect()
@@ -60,6 +61,12 @@ fn grace_warning(from: &v1::Service) -> Option<String> {
     (grace > max_lag(promoted).ok()?).then(|| {
         format!("a failover can lose the writes of its grace of {grace:?}, which is more than promoted.max_lag")
     })
+}
+
+fn single_node_warning(from: &v1::Service) -> Option<String> {
+    let placement = from.placement.as_ref().filter(|placement| placement.only_preferred && from.promoted.is_some())?;
+    let [node] = placement.preferred.as_slice() else { return None };
+    Some(format!("it cannot fail over, since placement.only_preferred allows only {node}"))
 }
 
 fn min_ready_warning(from: &v1::Service) -> Option<String> {
@@ -122,6 +129,17 @@ mod tests {
         };
         assert!(warning("master_ip").contains("each switchover stalls"));
         assert!(warning("pghost").contains("is not tested"));
+    }
+
+    #[test]
+    fn role_on_a_single_node_is_reported() {
+        let warning = |nodes: &[&str], only_preferred| {
+            let preferred = nodes.iter().map(|&node| node.to_owned()).collect();
+            let placement = Some(v1::Placement { preferred, only_preferred, ..<_>::default() });
+            warnings(&v1::Service { placement, promoted: Some(<_>::default()), ..<_>::default() }).concat()
+        };
+        assert!(warning(&["n1"], true).contains("allows only n1"));
+        assert_eq!([warning(&["n1"], false), warning(&["n1", "n2"], true)].concat(), "");
     }
 
     #[test]

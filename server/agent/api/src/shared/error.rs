@@ -8,7 +8,7 @@ use quorate_core::{
     StaleReason,
     coordination::AbortReason,
     request::{Certainty, Obstacle, RequestError},
-    types::Features,
+    types::{Features, ServiceName},
     wire::{Denial, Mode, NameKind},
 };
 use quorate_proto::{ERROR_DOMAIN, v1::ErrorReason};
@@ -145,8 +145,8 @@ pub enum ApiError {
     /// The service definitions are invalid. Nothing was changed.
     #[error("{0}")]
     ServiceInvalid(String),
-    /// There is no such service or instance. Nothing was changed.
-    #[error("service '{name}' does not exist, or has no such instance")]
+    /// There is no such service, instance or role. Nothing was changed.
+    #[error("{}", missing_service_text(name))]
     ServiceNotFound {
         /// Its name.
         name: String,
@@ -220,6 +220,13 @@ pub enum ApiError {
     /// A fault of the agent itself.
     #[error("{0}")]
     Internal(&'static str),
+}
+
+fn missing_service_text(name: &str) -> String {
+    match ServiceName::or_role(name).ok().filter(ServiceName::is_role) {
+        Some(role) => format!("service '{}' does not exist, or has no promoted role", role.without_role()),
+        None => format!("service '{name}' does not exist, or has no such instance"),
+    }
 }
 
 /// Returns the error text for a denial.
