@@ -803,6 +803,35 @@ test_follower_that_fails_to_stop_and_a_lost_agent_are_named() {
   await grep 'no agent answers' "$R/wait"
 }
 
+test_upgrade_and_maintenance_notice_a_replica_that_is_out_of_sync() {
+  local first second last
+  # The file NODE.slow has the time from which the score of a node grows a thousand times slower.
+  cat >"$R/score" <<END
+now=\$(date +%s); since=\$(cat $R/\$QUORATE_NODE.slow 2>/dev/null || echo \$now); echo \$((since * 999 + now))
+END
+  start_cluster
+  read -r first second last < <(q -o json upgrade --all | jq -r '[.nodes[].node_name] | join(" ")')
+  apply <<<"[services.db]
+    command = ['sleep', '9999']
+    placement.instances = 3
+    [services.db.promoted]
+    promote = ['true']
+    demote = ['true']
+    score = ['sh', '$R/score']
+    preferred = ['$last']
+    max_lag = '1h'"
+  await in_sync db n1 n2 n3
+  date +%s >"$R/slow" && mv "$R/slow" "$R/$first.slow"
+  await is "[.recovery.replicas[].score] | max - min > 5000" recovery
+  q upgrade --all --run --yes --wait=5m &>"$R/upgrade" &
+  await grep 'still waiting: 2 of 3 instances of db are in sync' "$R/upgrade"
+  not grep "$second goes into maintenance" "$R/upgrade"
+  says "cannot fail over until $first has caught up" q maintenance on --node "$second" --reason test
+  q maintenance off --node "$second"
+  rm "$R/$first.slow"
+  wait $!
+}
+
 test_replica_that_has_missed_writes_waits_for_the_lost_primary() {
   echo 1 | tee "$R"/n{1,2}.data
   start_cluster

@@ -52,7 +52,7 @@ async fn begin(mut app: App, scope: ScopeArgs, reason: String) -> Result<(), Fai
                     "no_standby",
                     &escape(&format!("{} is in maintenance too, and cannot fail over", role.service)),
                 );
-            } else if let Some(text) = role.missing_successor(&scope.node) {
+            } else if let Some(text) = role.missing_successor(&scope.node).or_else(|| role.missing_in_sync_replica()) {
                 app.out.warn("no_standby", &escape(&text));
             }
         }

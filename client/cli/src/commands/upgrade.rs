@@ -1,6 +1,6 @@
 //! `quorate upgrade`: shows the plan, and on request restarts one agent after the other.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use quorate::{Client, Error, Reason, Session, SessionOptions, v1};
@@ -44,11 +44,20 @@ struct Baseline {
     members: BTreeSet<String>,
     voters: usize,
     problems: BTreeSet<String>,
+    /// The number of in-sync instances of each service with a role.
+    in_sync: BTreeMap<String, usize>,
 }
 
 impl Baseline {
-    fn of(health: &Health) -> Self {
+    /// Returns the state of the cluster. The replicas on `returning` nodes count as in sync, since they are to catch up.
+    fn of(health: &Health, returning: &[&str]) -> Self {
+        let mut in_sync = BTreeMap::new();
+        for replica in health.services.iter().flat_map(|state| &state.recovery.replicas) {
+            *in_sync.entry(replica.service.clone()).or_default() +=
+                usize::from(!replica.out_of_sync || returning.contains(&replica.node_name.as_str()));
+        }
         Self {
+            in_sync,
             members: health.best().members().into_iter().map(str::to_owned).collect(),
             voters: health.best().voters.iter().filter(|voter| voter.present).count(),
             problems: health.problems.iter().map(|problem| problem.text.clone()).collect(),
@@ -57,14 +66,20 @@ impl Baseline {
 
     /// Describes how the cluster's current state is worse than the baseline.
     fn regression(&self, health: &Health) -> Option<String> {
-        let current = Self::of(health);
+        let current = Self::of(health, &[]);
         let missing = || self.members.difference(&current.members).next().map(|name| format!("{name} is not a member"));
         let voters = || {
             (current.voters < self.voters).then(|| format!("{} of {} voters are there", current.voters, self.voters))
         };
         let problem = || current.problems.difference(&self.problems).next().cloned();
+        let lag = || {
+            current.in_sync.iter().find_map(|(service, count)| {
+                let before = self.in_sync.get(service).filter(|before| count < before)?;
+                Some(format!("{count} of {before} instances of {service} are in sync"))
+            })
+        };
         let no_quorum = (!health.best().has_quorum()).then(|| "there is no quorum".to_owned());
-        no_quorum.or_else(missing).or_else(voters).or_else(problem)
+        no_quorum.or_else(missing).or_else(voters).or_else(problem).or_else(lag)
     }
 }
 
@@ -122,12 +137,14 @@ async fn upgrade(app: &mut App, args: &UpgradeArgs, global: GlobalArgs) -> Resul
         confirm(&format!("This restarts {}.", plural(restarts, "agent")), args.yes)?;
     }
     // An earlier run was interrupted, and its node is back.
+    let mut returning = Vec::new();
     for stale in health.maintenance().iter().filter(|maintenance| maintenance.reason == MAINTENANCE_REASON) {
         if health.best().members().contains(&stale.node_name.as_str()) {
             end_maintenance(app, &stale.node_name, args.wait).await?;
+            returning.push(stale.node_name.as_str());
         }
     }
-    let (baseline, above) = (Baseline::of(&health), client_above(app, global).await?);
+    let (baseline, above) = (Baseline::of(&health, &returning), client_above(app, global).await?);
     let mut signals = Signals::install()?;
     for (done, step) in plan.restarts().enumerate() {
         let start = Instant::now();

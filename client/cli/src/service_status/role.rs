@@ -210,12 +210,14 @@ impl<'a> RoleStatus<'a> {
         })
     }
 
-    /// Describes a role whose other replicas are all out of sync.
+    /// Describes a role whose other replicas are all out of sync, or in maintenance.
     pub fn missing_in_sync_replica(&self) -> Option<String> {
-        let others = self.replicas.iter().map(|(replica, _)| replica).filter(|replica| !replica.promoted);
+        let is_maintained = |node: &str| self.maintained_nodes.contains(&node);
+        let others = self.replicas.iter().map(|(replica, _)| replica);
+        let others = others.filter(|replica| !replica.promoted && !is_maintained(&replica.node_name));
         let nodes = Vec::from_iter(others.clone().map(|replica| replica.node_name.as_str())).join(" or ");
         (self.holders().count() == 1
-            && self.maintained_nodes.is_empty()
+            && !self.holders().any(|holder| is_maintained(&holder.node_name))
             && !nodes.is_empty()
             && others.clone().all(|replica| replica.out_of_sync))
         .then(|| format!("{} cannot fail over until {nodes} has caught up with its primary", self.service))
