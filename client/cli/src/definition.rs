@@ -366,6 +366,7 @@ max_lag = "45s"
             ("level = 1", "nothing to run: set command, systemd or ocf"),
             ("command = [\"a\"]\nsystemd = \"a.service\"", "only one of command and systemd may be given"),
             ("task = true", "task = true needs a command"),
+            ("command = [\"a\"]\npromoted.count = 0", "promoted.count: at least 1 is needed"),
             ("systemd = \"a.service\"\nuser = \"x\"", "need a command"),
             (
                 "command = [\"a\"]\nplacement = { instances = 1, every_member = true }",

@@ -200,8 +200,8 @@ table! {
 
 table! {
     /// The promoted role of a service.
-    struct Promotion => Promotion + [] {
-        count: u32 => count,
+    struct Promotion => Promotion + [count] {
+        count: Option<u32>,
         preferred: Vec<String> => preferred,
         min_ready: u32 => min_ready,
         promote_timeout: Option<Span> => promote_timeout,

@@ -27,7 +27,7 @@ pub(super) fn service(name: &str, mut from: Definition) -> Result<v1::Service, C
         promoted: match from.promoted.take() {
             None | Some(FlagOr::Flag(false)) => None,
             Some(FlagOr::Flag(true)) => Some(v1::Promotion::default()),
-            Some(FlagOr::Table(from)) => Some(from.into_message(<_>::default())?),
+            Some(FlagOr::Table(from)) => Some(promotion(from)?),
         },
         readiness: from.readiness.take().map(|TextOr(from)| readiness(from)).transpose()?,
         restart: from.restart.take().map(|from| from.into_message(<_>::default())).transpose()?,
@@ -103,6 +103,15 @@ fn placement(from: Placement) -> Result<v1::Placement, ConversionError> {
         (None, false) => None,
     };
     from.into_message(v1::Placement { count, ..<_>::default() })
+}
+
+fn promotion(from: Promotion) -> Result<v1::Promotion, ConversionError> {
+    // The message reads 0 as the default, which promotes one instance.
+    if from.count == Some(0) {
+        return Err("promoted.count: at least 1 is needed; stop the service to have no primary".to_owned());
+    }
+    let count = from.count.unwrap_or_default();
+    from.into_message(v1::Promotion { count, ..<_>::default() })
 }
 
 fn readiness(from: Readiness) -> Result<v1::Readiness, ConversionError> {
@@ -205,7 +214,7 @@ fn placement_table(from: &v1::Placement) -> Result<Placement, ConversionError> {
 }
 
 fn promotion_table(from: &v1::Promotion) -> Result<FlagOr<Promotion>, ConversionError> {
-    let table = Promotion::from_message(from)?;
+    let table = Promotion { count: Some(from.count).filter(|count| *count > 0), ..Promotion::from_message(from)? };
     Ok(if table == Promotion::default() { FlagOr::Flag(true) } else { FlagOr::Table(table) })
 }
 
