@@ -435,6 +435,14 @@ test_plan_warns_of_a_preference_of_a_later_member() {
     services = { fs = { $(daemon fs) }, db = { $(daemon db), $ON_N3 } }"
 }
 
+test_plan_warns_of_a_preference_for_an_unknown_node() {
+  start_cluster
+  q service apply - --dry-run &>"$R/plan" <<<"services.web = { $(daemon web), placement.preferred = ['n1', 'm2'] }
+    services.db = { $(daemon db), placement.instances = 3, promoted = { promote = ['true'], demote = ['true'], score = ['true'], preferred = ['m3'] } }"
+  grep 'service web: it prefers nodes that are not members: m2$' "$R/plan"
+  grep 'service db:promoted: it prefers nodes that are not members: m3$' "$R/plan"
+}
+
 test_history_names_a_rollback_that_restarts_nothing() {
   start_cluster
   apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required' }"

@@ -103,6 +103,7 @@ impl RecoveryRpc {
             if has_duties {
                 response.failover_times = new_failover_times(catalog, &changed);
                 response.warnings.extend(fence_wait_warnings(catalog, &changed));
+                response.warnings.extend(self.check_preferred_nodes(&database, &changed).await?);
             }
             if database.rules.features.contains(Features::FENCING) {
                 self.prepare_rollbacks(catalog, &mut edits, request.dry_run).await?;

@@ -27,6 +27,25 @@ impl RecoveryRpc {
         Ok(Vec::from_iter(voters.chain(members).collect::<BTreeSet<_>>()))
     }
 
+    /// Returns a warning for each changed service that prefers a node which the cluster does not know, as after a typing error.
+    pub(super) async fn check_preferred_nodes(
+        &self,
+        database: &Database,
+        after: &Catalog,
+    ) -> Result<Vec<String>, ApiError> {
+        let (nodes, view) = (self.recent_nodes(database).await?, self.0.handle.view().view);
+        let is_known =
+            |name: &NodeName| nodes.contains(name) || view.as_ref().is_some_and(|view| view.member(name).is_some());
+        let before = &database.rules.catalog.services;
+        let warning = |service: &Arc<Service>| {
+            let (name, preferred) = (&service.name, &service.placement.preferred);
+            let is_new = |node| before.get(name).is_none_or(|old| !old.placement.preferred.contains(node));
+            let unknown = format_names(preferred.iter().filter(|node| is_new(*node) && !is_known(node)));
+            (!unknown.is_empty()).then(|| format!("service {name}: it prefers nodes that are not members: {unknown}"))
+        };
+        Ok(after.services.values().filter_map(warning).collect())
+    }
+
     /// Records the probes that `select` demands of the voters and recent members, also of those that are absent (F1).
     pub(super) async fn record_suspects(
         &self,
