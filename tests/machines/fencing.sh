@@ -105,6 +105,20 @@ test_status_reports_a_manual_failover_after_the_return_of_the_node() {
   await runs_on db n
 }
 
+test_status_reports_a_manual_failover_that_the_definition_has_lost_since() {
+  start_cluster
+  apply <<<"services.db = { $(daemon db), failover = 'manual', placement.preferred = ['n3'] }"
+  power n3 off
+  await has_members 2
+  power n3 on
+  await has_members 3
+  q service apply - --yes <<<"services.db = { $(daemon db) }"
+  await is '[.recovery.instances[].version] == [2]' recovery
+  await says 'quorate free _quorate/services/db/0' q status
+  q free --all-reserved --yes
+  await runs_on db n
+}
+
 test_failed_stop_outlasts_its_agent_until_the_node_has_ended_it() {
   start_cluster
   sentinel n3

@@ -12,7 +12,7 @@ use crate::{
         self, Directive, ENDING_TICKETS_PREFIX, ForecastScenario, ParticipantCall, ParticipantSpec, PlacementHost,
         PlannedChange, Recovery, SiteSurvey, TICKETS_PREFIX, Tickets,
     },
-    types::{Candidacy, Epoch, Identity, Instant, Networks, Now, Path, ServiceName, service::UNTIL_FREED},
+    types::{Candidacy, Epoch, Identity, Instant, Networks, Now, Path, ServiceName, service::lasts_until_freed},
     wire::{Payload, Phase, SiteState},
 };
 
@@ -126,7 +126,7 @@ impl Node {
         let state = self.coordination.state();
         let name = |path: &Path| state.and_then(|(state, _)| state.name(path.as_str()));
         let reservation = |path: &Path| name(path)?.reservation;
-        self.recovery.mark_reserved(|path| reservation(path).is_some_and(|found| found.time == UNTIL_FREED));
+        self.recovery.mark_reserved(|path| reservation(path).is_some_and(|found| lasts_until_freed(found.time)));
     }
 
     /// The members of the view, as services are placed on them.

@@ -33,6 +33,12 @@ pub const DEFAULT_GRACE: Duration = Duration::from_millis(500);
 /// Reservation time of a name that only an operator may free: longer than any clock counts.
 pub const UNTIL_FREED: Duration = Duration::from_nanos(u64::MAX);
 
+/// Returns whether a reservation time stems from [`UNTIL_FREED`]. The silence of the holder has shortened it a little.
+#[must_use]
+pub fn lasts_until_freed(time: Duration) -> bool {
+    time > UNTIL_FREED / 2
+}
+
 /// A set of *units*: instances, each with the node on which it runs.
 pub type Units = BTreeSet<(Slot, NodeName)>;
 
