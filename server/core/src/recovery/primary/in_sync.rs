@@ -204,6 +204,11 @@ impl Primary {
         self.in_sync_set(replicas).excludes(node) || self.has_lost_data(replicas, node)
     }
 
+    /// Returns whether a replica is in sync, and the attribute has it too. The next primary knows only the attribute.
+    pub(super) fn is_durably_in_sync(&self, replicas: &ServiceName, node: &NodeName) -> bool {
+        !self.is_out_of_sync(replicas, node) && !self.recorded_in_sync_set(replicas).excludes(node)
+    }
+
     /// Returns whether an in-sync replica has less data than before, as on a new disk or from a snapshot.
     pub(super) fn has_lost_data(&self, replicas: &ServiceName, node: &NodeName) -> bool {
         let InSyncSet { nodes, watermark, .. } = self.in_sync_set(replicas);

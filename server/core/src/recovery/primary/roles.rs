@@ -315,7 +315,7 @@ impl Primary {
                 is_promoted: promoted.contains(node),
                 score: self.score(replicas, rules, node),
                 is_stalled: self.roles.progress.get(&(replicas.clone(), node.clone())).is_some_and(|of| of.is_stalled),
-                is_out_of_sync: self.is_out_of_sync(replicas, node),
+                is_out_of_sync: !self.is_durably_in_sync(replicas, node),
             }));
         }
         all.sort_by(|a, b| a.service.cmp(&b.service));

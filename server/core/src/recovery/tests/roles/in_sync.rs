@@ -64,6 +64,19 @@ fn p4_outdated_replicas_wait_for_a_primary_that_keeps_failing_until_an_operator_
 }
 
 #[test]
+fn status_shows_a_replica_as_in_sync_only_when_that_is_recorded() {
+    let mut cluster = Cluster::with_outdated_replicas();
+    let in_sync = |cluster: &Cluster| {
+        let status = cluster.nodes[&cluster.primary()].status(cluster.now).unwrap();
+        Vec::from_iter(status.replicas.iter().map(|replica| !replica.is_out_of_sync))
+    };
+    cluster.report_scores([20, 20, 5]);
+    assert_eq!((cluster.in_sync_record(), in_sync(&cluster)), (Some("n1"), vec![true, false, false]));
+    cluster.write_record();
+    assert_eq!((cluster.in_sync_record(), in_sync(&cluster)), (Some("n1 n2"), vec![true, true, false]));
+}
+
+#[test]
 fn replica_that_reaches_an_earlier_score_of_a_busy_primary_takes_over() {
     let mut cluster = Cluster::with_outdated_replicas();
     cluster.run_with_scores([30, 25, 5], 1);
