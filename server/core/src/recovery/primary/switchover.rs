@@ -192,6 +192,8 @@ impl Primary {
         let is_maintained = self.units_in(replicas, &[UnitState::Ready]).any(|(unit, _)| unit.in_maintenance);
         let reason = if is_maintained {
             "the other instances are in maintenance, or not ready"
+        } else if self.lacks_ticket(replicas) {
+            "this cluster does not have the ticket of the service"
         } else {
             "no other instance is ready"
         };

@@ -181,14 +181,27 @@ fn p4_promotion_outlasts_a_change_before_its_report() {
     }
 }
 
-#[test]
-fn h10_standby_site_can_take_the_ticket_of_a_role() {
+/// Returns a site whose database needs a ticket that the site lacks.
+fn standby_site() -> Cluster {
     let mut database = Service { ticket: Some(name("shop")), ..database(3) };
     let Promotion::Replicas(role) = &mut database.promotion else { panic!("it has a role") };
     Arc::make_mut(role).ticket = Some(name("shop"));
     let mut cluster = Cluster::new(&NODES, vec![database]);
     cluster.set_tickets(&[], &[]);
     cluster.advance(1000);
+    cluster
+}
+
+#[test]
+fn switchover_in_a_standby_site_names_the_ticket() {
+    let request = Switchover { service: name("db"), from: None, to: None, is_forced: true };
+    let refusal = DirectiveError::RoleObstacle("this cluster does not have the ticket of the service".into());
+    assert_eq!(standby_site().direct(Directive::SwitchOver(request)).err(), Some(refusal));
+}
+
+#[test]
+fn h10_standby_site_can_take_the_ticket_of_a_role() {
+    let cluster = standby_site();
     let survey = cluster.nodes[&cluster.primary()].survey(cluster.now, |_| false).unwrap();
     assert_eq!(survey.tickets[&name("shop")].obstacle, None);
 }
