@@ -58,10 +58,12 @@ impl Primary {
         self.recorded_nodes(service).get(node).is_some_and(|id| is_id(id) && *id != self.short_id(node))
     }
 
-    /// Returns whether a member has no replica, and gets none: it has not finished a replacement, and all replicas are placed.
+    /// Returns whether a member has no replica, and gets none: a removal of the service has interrupted its replacement, and
+    /// all replicas are placed. A promotion that waits for all nodes leaves it out.
     pub(super) fn is_surplus(&self, service: &ServiceName, node: &NodeName) -> bool {
         self.members.contains_key(node)
             && self.recorded_nodes(service).get(node).is_some_and(|id| !is_id(id))
+            && self.is_in_sync_set_unknown(service)
             && self.placement.unplaced.range(Slot::all_of(service)).next().is_none()
             && of_service(&self.placement.units, service).all(|(_, at)| at != node)
     }
@@ -80,7 +82,9 @@ impl Primary {
     pub(super) fn count_with_data(&self, service: &ServiceName, ready: &BTreeSet<&NodeName>) -> usize {
         let recorded = self.recorded_nodes(service);
         match self.services_with_data().find(|(other, _)| other.name == *service) {
-            Some((_, count)) if recorded.keys().any(|node| !ready.contains(node)) => {
+            Some((_, count))
+                if recorded.keys().any(|node| !ready.contains(node) && !self.is_surplus(service, node)) =>
+            {
                 let mut with_data = ready - &self.replacements(service, count);
                 with_data.retain(|node| !self.has_lost_data(service, node));
                 if self.recorded_holder(&service.role()).is_some_and(|holder| with_data.contains(&holder)) {

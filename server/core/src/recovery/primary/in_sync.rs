@@ -240,15 +240,18 @@ impl Primary {
         let is_present =
             |node: &NodeName| ready.contains(node) && !(is_overdue && self.must_evacuate(&self.members[node]));
         let has_data = |node| !self.is_reinstalled(replicas, node) && !self.has_lost_data(replicas, node);
-        let InSyncSet { nodes, watermark, .. } = self.in_sync_set(replicas);
+        let nodes = self.in_sync_set(replicas).nodes;
         if nodes.is_empty() || nodes.iter().any(|node| is_present(node) && has_data(node)) {
             return None;
         }
         // If all in-sync replicas have lost their data, any other may have the most.
         let holder = self.recorded_holder(&replicas.role()).filter(|holder| nodes.contains(holder));
-        // A removed service has all its nodes in the set, also those of a replacement that was under way.
-        let is_due = |node: &NodeName| watermark.score < i64::MAX || !self.is_surplus(replicas, node);
-        let others = nodes.iter().cloned().chain(self.recorded_nodes(replicas).into_keys()).filter(is_due);
-        holder.into_iter().chain(others).find(|node| !is_present(node))
+        let others = nodes.iter().cloned().chain(self.recorded_nodes(replicas).into_keys());
+        holder.into_iter().chain(others.filter(|node| !self.is_surplus(replicas, node))).find(|node| !is_present(node))
+    }
+
+    /// Returns whether the service was removed since its last promotion, so that any replica may have run alone.
+    pub(super) fn is_in_sync_set_unknown(&self, replicas: &ServiceName) -> bool {
+        self.in_sync_set(replicas).watermark.score == i64::MAX
     }
 }

@@ -259,6 +259,24 @@ fn p4_promotion_after_a_restore_waits_for_all_nodes_of_the_backup() {
 }
 
 #[test]
+fn promotion_after_a_removal_does_not_wait_for_a_node_that_was_being_replaced() {
+    for min_ready in [1, 2] {
+        let mut cluster = Cluster::with_role();
+        cluster.add_spare();
+        cluster.hangs.insert((node("n4"), "db".into()));
+        cluster.direct(Directive::Move(cluster.replica_on("n3").unwrap(), node("n4"))).unwrap();
+        cluster.run_with_scores([9, 5, 5], 5);
+        cluster.edit(vec![Edit::Remove(name("vip")), Edit::Remove(name("db"))]);
+        cluster.run_with_scores([9, 5, 5], 5);
+        assert_eq!(cluster.data_nodes(), ["n1", "n2", "n3", "n4"]);
+        cluster.hangs.clear();
+        cluster.edit(vec![Edit::Put(database_with_min_ready(min_ready).into())]);
+        cluster.run_with_scores([9, 5, 5], 10);
+        assert_eq!(cluster.take_promotions(), ["n1"], "min_ready {min_ready}");
+    }
+}
+
+#[test]
 fn p4_promotion_after_a_removal_waits_for_all_nodes() {
     let mut cluster = Cluster::with_role();
     cluster.edit(vec![Edit::Remove(name("vip")), Edit::Remove(name("db"))]);
