@@ -2,7 +2,10 @@
 
 mod access;
 mod admission;
+mod backup;
+mod cluster;
 mod coordination;
+mod events;
 mod examples;
 mod fencing;
 mod import;
@@ -22,12 +25,16 @@ use clap::builder::Resettable;
 use clap::parser::ValueSource;
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
-use quorate::v1::{EventKind, HistoryKind};
 
 use self::access::ACCESS_EXAMPLES;
 pub use self::access::{AccessAction, AccessArgs, CertificateAction, KeyAction, SpaceAction};
 use self::admission::NODE_EXAMPLES;
 pub use self::admission::NodeAction;
+pub use self::backup::{BackupArgs, ForceArgs, RestoreArgs};
+pub use self::cluster::{
+    AgentArgs, EvictArgs, ExplainArgs, LeaveArgs, LinksArgs, ReadmitArgs, SettingsArgs, SettingsChange, StatusArgs,
+    TopArgs, VotersArgs, VotersChange,
+};
 use self::coordination::{
     BARRIER_EXAMPLES, BIND_EXAMPLES, ELECT_EXAMPLES, FREE_EXAMPLES, LOCK_EXAMPLES, NAMES_EXAMPLES, SESSIONS_EXAMPLES,
     WATCH_EXAMPLES,
@@ -36,6 +43,9 @@ pub use self::coordination::{
     BarrierAction, BindArgs, ElectArgs, EnterArgs, FreeArgs, LockArgs, PrefixArgs, SessionArgs, SessionsArgs,
     SessionsChange,
 };
+#[cfg(test)]
+pub use self::events::EventKindArg;
+pub use self::events::{EventsArgs, HistoryArgs};
 use self::examples::{
     BACKUP_EXAMPLES, EVENTS_EXAMPLES, EVICT_EXAMPLES, EXIT_CODES, FORCE_EXAMPLES, HISTORY_EXAMPLES, LEAVE_EXAMPLES,
     QUORUM_EXAMPLES, RESTORE_EXAMPLES, STATUS_EXAMPLES, VOTERS_EXAMPLES,
@@ -54,7 +64,6 @@ use self::services::{DRAIN_EXAMPLES, MAINTENANCE_EXAMPLES, RECOVERY_EXAMPLES, SE
 use self::upgrade::UPGRADE_EXAMPLES;
 pub use self::upgrade::UpgradeArgs;
 use self::values::{ONCE_EXAMPLES, OnceArgs, VALUE_EXAMPLES, ValueAction};
-use crate::since::Since;
 
 /// The agents of `quorated dev`.
 const DEV_ENDPOINTS: &str = "127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403";
@@ -305,287 +314,6 @@ pub enum Command {
     /// Print the manual page, or write one for each command
     #[command(after_help = "Examples:\n  quorate man | man -l -\n  quorate man --all /usr/local/share/man/man1")]
     Man(ManArgs),
-}
-
-/// Flags of `status`.
-#[derive(Debug, Args)]
-pub struct StatusArgs {
-    /// For monitoring: exit with 7 when there is no quorum, and with 11 when there is another problem
-    #[arg(long)]
-    pub check: bool,
-}
-
-/// Flags of `top`.
-#[derive(Debug, Args)]
-pub struct TopArgs {
-    /// How often to ask the agents, 100ms at least
-    #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration, default_value = "1s")]
-    pub interval: Duration,
-}
-
-/// Flags of `links`.
-#[derive(Debug, Args)]
-pub struct LinksArgs {
-    /// Refresh the list until Ctrl-C
-    #[arg(short, long)]
-    pub watch: bool,
-    /// Refresh interval with --watch: 100ms to 1h
-    #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration, default_value = "1s")]
-    pub interval: Duration,
-}
-
-/// Flags of `events`.
-#[derive(Debug, Args)]
-pub struct EventsArgs {
-    /// Keep printing new events until Ctrl-C
-    #[arg(short, long)]
-    pub follow: bool,
-    /// Start after the cursor of an earlier event, a duration ago (10m) or at a time (2026-11-22T12:00:00Z)
-    ///
-    /// Any other text is read as a cursor; the prefix `cursor:` makes that explicit. Times
-    /// are compared with the wall clocks of the controllers.
-    #[arg(long, value_name = "CURSOR|DURATION|TIME")]
-    pub since: Option<Since>,
-    /// Only events of this kind; may be repeated or a comma-separated list
-    #[arg(long = "kind", value_enum, value_name = "KIND", value_delimiter = ',')]
-    pub kinds: Vec<EventKindArg>,
-    /// Only events of names and barriers whose paths begin with this
-    #[arg(long, value_name = "PREFIX", default_value = "")]
-    pub path_prefix: String,
-}
-
-/// A kind of event.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum EventKindArg {
-    /// A view was installed
-    View,
-    /// The answering node left its view
-    #[value(alias = "transition_started")]
-    TransitionStarted,
-    /// Every member has installed the view
-    #[value(alias = "view_stable")]
-    ViewStable,
-    /// The answering node was granted quorum, or lost it
-    Quorum,
-    /// A session was opened or ended
-    Session,
-    /// A name was bound, granted, changed or released
-    Name,
-    /// A barrier changed
-    Barrier,
-    /// Service or recovery status changed
-    Recovery,
-    /// The answering agent refused calls; only on request, and needs the right root
-    Refusal,
-}
-
-impl From<EventKindArg> for EventKind {
-    fn from(kind: EventKindArg) -> Self {
-        match kind {
-            EventKindArg::View => Self::View,
-            EventKindArg::TransitionStarted => Self::TransitionStarted,
-            EventKindArg::ViewStable => Self::ViewStable,
-            EventKindArg::Quorum => Self::Quorum,
-            EventKindArg::Session => Self::Session,
-            EventKindArg::Name => Self::Name,
-            EventKindArg::Barrier => Self::Barrier,
-            EventKindArg::Recovery => Self::Recovery,
-            EventKindArg::Refusal => Self::Refusal,
-        }
-    }
-}
-
-/// Arguments of `quorate voters`.
-#[derive(Debug, Args)]
-pub struct VotersArgs {
-    /// Lists them when nothing else is asked for.
-    #[command(subcommand)]
-    pub change: Option<VotersChange>,
-}
-
-/// How voters are to be chosen.
-#[derive(Debug, Subcommand)]
-pub enum VotersChange {
-    /// Let the cluster choose the voters: an odd number, spread over zones
-    Auto {
-        /// Maximum number of voters: 1, 3, 5 or 7
-        #[arg(long, value_name = "COUNT", default_value_t = 5)]
-        most: u32,
-    },
-    /// Use exactly these nodes as voters
-    Pin {
-        /// Their names
-        #[arg(required = true, value_name = "NODE")]
-        names: Vec<String>,
-    },
-}
-
-/// Flags of `explain`.
-#[derive(Debug, Args)]
-pub struct ExplainArgs {
-    /// Nodes that fail; may be repeated or a comma-separated list
-    #[arg(long, value_name = "NODE", value_delimiter = ',')]
-    pub fail: Vec<String>,
-    /// Nodes that leave cleanly; may be repeated or a comma-separated list
-    #[arg(long, value_name = "NODE", value_delimiter = ',')]
-    pub leave: Vec<String>,
-}
-
-/// Flags of `history`.
-#[derive(Debug, Args)]
-pub struct HistoryArgs {
-    /// Start a duration ago (12h) or at a time (2026-11-22T22:00:00Z), by the clock of the node that wrote the record
-    #[arg(long, value_name = "DURATION|TIME", value_parser = Since::parse_time)]
-    pub since: Option<Since>,
-    /// End a duration ago or at a time
-    #[arg(long, value_name = "DURATION|TIME", value_parser = Since::parse_time)]
-    pub until: Option<Since>,
-    /// Only records of this kind; may be repeated or a comma-separated list
-    #[arg(long = "kind", value_enum, value_name = "KIND", value_delimiter = ',')]
-    pub kinds: Vec<HistoryKindArg>,
-    /// Show only this many of the latest records
-    #[arg(long, value_name = "COUNT")]
-    pub last: Option<usize>,
-}
-
-/// A kind of record in the history.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum HistoryKindArg {
-    /// A view was formed
-    View,
-    /// Quorum was granted
-    Grant,
-    /// An operator changed a setting, or how voters are chosen
-    Setting,
-    /// A node was evicted or readmitted
-    Eviction,
-    /// A backup was restored
-    Restore,
-    /// An operator forced a new cluster
-    Forced,
-    /// The access rules changed, or an operator did something that has no other record
-    Action,
-    /// Calls were refused; only on request and alone, and needs the right root
-    Refusal,
-}
-
-impl From<HistoryKindArg> for HistoryKind {
-    fn from(kind: HistoryKindArg) -> Self {
-        match kind {
-            HistoryKindArg::View => Self::View,
-            HistoryKindArg::Grant => Self::Grant,
-            HistoryKindArg::Setting => Self::Setting,
-            HistoryKindArg::Eviction => Self::Eviction,
-            HistoryKindArg::Restore => Self::Restore,
-            HistoryKindArg::Action => Self::Action,
-            HistoryKindArg::Refusal => Self::Refusal,
-            HistoryKindArg::Forced => Self::Forced,
-        }
-    }
-}
-
-/// Arguments of `quorate settings`.
-#[derive(Debug, Args)]
-pub struct SettingsArgs {
-    /// Lists them when nothing else is asked for.
-    #[command(subcommand)]
-    pub change: Option<SettingsChange>,
-}
-
-/// A change of a setting.
-#[derive(Debug, Subcommand)]
-pub enum SettingsChange {
-    /// Give a setting a value for the whole cluster
-    Set {
-        /// Its name
-        name: String,
-        /// Its value, as in the configuration file
-        value: String,
-    },
-    /// Remove a setting: each agent then uses its own configuration
-    Unset {
-        /// Its name
-        name: String,
-    },
-}
-
-/// Flags of `backup`.
-#[derive(Debug, Args)]
-pub struct BackupArgs {
-    /// File to write; - for standard output
-    pub file: PathBuf,
-    /// Overwrite the file if it exists
-    #[arg(long)]
-    pub force: bool,
-    /// Check FILE instead of writing it, and show what it has; needs no agent
-    #[arg(long, conflicts_with = "force")]
-    pub verify: bool,
-}
-
-/// Flags of `restore`.
-#[derive(Debug, Args)]
-pub struct RestoreArgs {
-    /// Backup file; - for standard input, which is first copied to a temporary file
-    pub file: PathBuf,
-    /// Uid of the cluster that made the backup, if that was another cluster
-    #[arg(long, value_name = "UID")]
-    pub from_cluster: Option<String>,
-    /// Only check whether the backup can be restored
-    #[arg(long)]
-    pub dry_run: bool,
-    /// Do not ask for confirmation
-    #[arg(short, long)]
-    pub yes: bool,
-}
-
-/// Flags of `force-new-cluster`.
-#[derive(Debug, Args)]
-pub struct ForceArgs {
-    /// Confirm with the uid of the old cluster, as `quorate quorum` shows it
-    #[arg(long, value_name = "UID")]
-    pub cluster_uid: Option<String>,
-}
-
-/// Flags of `agent`.
-#[derive(Debug, Args)]
-pub struct AgentArgs {
-    /// Print only the active configuration, always as TOML
-    #[arg(long)]
-    pub config: bool,
-}
-
-/// Flags of `leave`.
-#[derive(Debug, Args)]
-pub struct LeaveArgs {
-    /// Do not ask for confirmation
-    #[arg(short, long)]
-    pub yes: bool,
-    /// With --yes: continue even if the remaining nodes lose quorum
-    #[arg(long)]
-    pub end_quorum: bool,
-}
-
-/// Flags of `evict`.
-#[derive(Debug, Args)]
-pub struct EvictArgs {
-    /// Name of the node; it need not be running
-    pub node: String,
-    /// Reason, shown to other operators: at most 256 bytes
-    #[arg(long, value_name = "TEXT")]
-    pub reason: String,
-    /// Do not ask for confirmation
-    #[arg(short, long)]
-    pub yes: bool,
-    /// With --yes: continue even if the remaining nodes lose quorum
-    #[arg(long)]
-    pub end_quorum: bool,
-}
-
-/// Flags of `readmit`.
-#[derive(Debug, Args)]
-pub struct ReadmitArgs {
-    /// Name of the node
-    pub node: String,
 }
 
 /// Flags of `completions`.
