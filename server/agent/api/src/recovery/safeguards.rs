@@ -33,17 +33,24 @@ impl RecoveryRpc {
         database: &Database,
         after: &Catalog,
     ) -> Result<Vec<String>, ApiError> {
+        let before = &database.rules.catalog.services;
+        let is_new = |service: &Service, node: &NodeName| {
+            before.get(&service.name).is_none_or(|old| !old.placement.preferred.contains(node))
+        };
+        let has_new = |service: &&Arc<Service>| service.placement.preferred.iter().any(|node| is_new(service, node));
+        let changed = Vec::from_iter(after.services.values().filter(has_new));
+        if changed.is_empty() {
+            return Ok(Vec::new());
+        }
         let (nodes, view) = (self.recent_nodes(database).await?, self.0.handle.view().view);
         let is_known =
             |name: &NodeName| nodes.contains(name) || view.as_ref().is_some_and(|view| view.member(name).is_some());
-        let before = &database.rules.catalog.services;
         let warning = |service: &Arc<Service>| {
             let (name, preferred) = (&service.name, &service.placement.preferred);
-            let is_new = |node| before.get(name).is_none_or(|old| !old.placement.preferred.contains(node));
-            let unknown = format_names(preferred.iter().filter(|node| is_new(*node) && !is_known(node)));
+            let unknown = format_names(preferred.iter().filter(|node| is_new(service, node) && !is_known(node)));
             (!unknown.is_empty()).then(|| format!("service {name}: it prefers nodes that are not members: {unknown}"))
         };
-        Ok(after.services.values().filter_map(warning).collect())
+        Ok(changed.into_iter().filter_map(warning).collect())
     }
 
     /// Records the probes that `select` demands of the voters and recent members, also of those that are absent (F1).
