@@ -13,6 +13,8 @@ pub const MAX_NAME_BYTES: usize = 256;
 pub const MAX_VALUE_BYTES: usize = 4096;
 /// Precedes the score that all in-sync replicas have reached, after their nodes.
 pub(crate) const WATERMARK_PREFIX: &str = "score=";
+/// The watermark of an in-sync set that is unknown. No replica reaches it.
+pub(crate) const UNKNOWN_WATERMARK: i64 = i64::MAX;
 /// Size of an attribute without its name and its value. It covers the name of a node.
 const OVERHEAD_BYTES: usize = 96;
 /// The score that resource agents write as `INFINITY`.
@@ -152,7 +154,7 @@ impl Attributes {
     /// waits for all nodes with its data (P4).
     fn unknown_in_sync_set(&self, service: &ServiceName) -> Attribute {
         let names = Vec::from_iter(self.data_nodes(service).map(|(name, _)| name)).join(" ");
-        Attribute { value: format!("{names} {WATERMARK_PREFIX}{}", i64::MAX), machine: 0 }
+        Attribute { value: format!("{names} {WATERMARK_PREFIX}{UNKNOWN_WATERMARK}"), machine: 0 }
     }
 
     /// Forgets which replicas of a removed service are in sync. Its database may run on under another name.

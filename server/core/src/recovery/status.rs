@@ -176,8 +176,12 @@ impl Primary {
 
     /// Whether a service needs a ticket that this cluster lacks. Then another site runs the service, or no site does.
     pub(super) fn lacks_ticket(&self, service: &ServiceName) -> bool {
-        let ticket = self.catalog.services.get(service).and_then(|service| service.ticket.as_ref());
-        ticket.is_some_and(|ticket| !self.has_ticket(ticket))
+        self.missing_ticket(service).is_some()
+    }
+
+    /// Returns the ticket of a service, if this cluster does not have it.
+    pub(super) fn missing_ticket(&self, service: &ServiceName) -> Option<&ServiceName> {
+        self.catalog.services.get(service)?.ticket.as_ref().filter(|ticket| !self.has_ticket(ticket))
     }
 
     fn unplaced(&self) -> Vec<(Slot, Vec<(NodeName, Obstacle)>)> {

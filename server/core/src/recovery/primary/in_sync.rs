@@ -19,7 +19,7 @@ use super::{
 use crate::{
     database::{
         ChangeKind,
-        attributes::{Attribute, AttributeKey, WATERMARK_PREFIX},
+        attributes::{Attribute, AttributeKey, UNKNOWN_WATERMARK, WATERMARK_PREFIX},
     },
     types::{Duration, Instant, NodeName, ServiceName, service::RoleRules},
     wire::UnitState,
@@ -252,6 +252,6 @@ impl Primary {
 
     /// Returns whether the service was removed since its last promotion, so that any replica may have run alone.
     pub(super) fn is_in_sync_set_unknown(&self, replicas: &ServiceName) -> bool {
-        self.in_sync_set(replicas).watermark.score == i64::MAX
+        self.in_sync_set(replicas).watermark.score == UNKNOWN_WATERMARK
     }
 }

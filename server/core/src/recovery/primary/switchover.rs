@@ -1,14 +1,18 @@
 //! Switchovers: planned moves of a promoted role, for an operator or for a follower that cannot run on its node. The
 //! target gets one attempt. After that the highest score decides again.
 
-use alloc::{format, string::String, vec::Vec};
+use alloc::{
+    format,
+    string::{String, ToString},
+    vec::Vec,
+};
 use core::cmp::Reverse;
 
 use super::{Outbox, Primary, forecast::placement_diff};
 use crate::{
     recovery::{
         directive::{DirectiveError, Switchover},
-        placement::{Eligibility, PlacementFacts, of_service, place},
+        placement::{Eligibility, Obstacle, PlacementFacts, of_service, place},
         status::PlannedChange,
     },
     types::{
@@ -191,13 +195,13 @@ impl Primary {
         }
         let is_maintained = self.units_in(replicas, &[UnitState::Ready]).any(|(unit, _)| unit.in_maintenance);
         let reason = if is_maintained {
-            "the other instances are in maintenance, or not ready"
-        } else if self.lacks_ticket(replicas) {
-            "this cluster does not have the ticket of the service"
+            "the other instances are in maintenance, or not ready".into()
+        } else if let Some(ticket) = self.missing_ticket(replicas) {
+            Obstacle::Ticket(ticket.clone()).to_string()
         } else {
-            "no other instance is ready"
+            "no other instance is ready".into()
         };
-        Err(refusal(first_error.unwrap_or_else(|| reason.into())))
+        Err(refusal(first_error.unwrap_or(reason)))
     }
 
     /// Returns the reason why a ready replica has no score, in parentheses; empty if it has a score, or gives no reason.

@@ -195,7 +195,7 @@ fn standby_site() -> Cluster {
 #[test]
 fn switchover_in_a_standby_site_names_the_ticket() {
     let request = Switchover { service: name("db"), from: None, to: None, is_forced: true };
-    let refusal = DirectiveError::RoleObstacle("this cluster does not have the ticket of the service".into());
+    let refusal = DirectiveError::RoleObstacle("this cluster does not have the ticket shop".into());
     assert_eq!(standby_site().direct(Directive::SwitchOver(request)).err(), Some(refusal));
 }
 
