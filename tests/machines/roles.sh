@@ -784,6 +784,28 @@ test_failing_replica_is_explained_and_the_last_primary_is_not_restarted() {
   exits 5 'would have no primary' q service restart db --node n1
 }
 
+test_first_promotion_waits_for_a_copy_that_fails_or_is_absent() {
+  database() {
+    echo "[services.$1]
+      command = ['sh', '-c', 'test ! -e $R/\$QUORATE_NODE.broken && exec sleep 9999']
+      placement.$2
+      promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'cat $R/\$QUORATE_NODE.score'] }"
+  }
+  echo 1 | tee "$R"/n{1,2}.score
+  echo 9 >"$R/n3.score"
+  touch "$R/n3.broken"
+  start_cluster
+  database db 'instances = 3' | q service apply - --yes
+  await says 'compares all 3 instances, but only 2' q service why db
+  rm "$R/n3.broken"
+  q service restart db --node n3
+  await promoted_on db n3
+
+  lose n2
+  await has_members 2
+  database other 'every_member = true' | says 'cannot compare the data on absent nodes: n2' q service apply - --dry-run
+}
+
 test_follower_that_fails_to_stop_and_a_lost_agent_are_named() {
   start_cluster
   apply <<<"[services.db]
@@ -889,7 +911,7 @@ test_replica_that_ends_during_a_demotion_is_out_of_sync_and_risky_changes_are_re
   apply <<<"$service"
   q service stop db --wait=90s
   printf '%s\n' "$service" "$role" "grace = '60s'" | says 'more than promoted.max_lag' q service apply - --dry-run
-  printf '%s\n' "$service" "$role" | says 'cannot tell an outdated copy' q service apply - --yes
+  printf '%s\n' "$service" "$role" | q service apply - --yes
   q service start db --wait=90s
   await in_sync db n1 n2 n3
   q service switchover db --to n2

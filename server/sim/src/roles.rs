@@ -10,7 +10,7 @@ use quorate_core::{
     database::catalog::{Edit, Intent},
     recovery::{Directive, Switchover},
     types::{
-        Duration, Features,
+        Candidacy, Duration, Features,
         service::{Count, Placement, Promotion, Restart, RoleRules, Safeguards, Service},
     },
 };
@@ -89,7 +89,9 @@ impl Run {
         world.enable_voters();
         world.roles.replicas.resize(hosts, <_>::default());
         let mut database = world.script_service(0, None);
-        database.placement.count = if rng.chance(0.3) { Count::Every } else { Count::Exactly(3) };
+        // The first promotion needs all instances.
+        let instances = world.hosts.iter().filter(|host| host.profile.candidacy != Candidacy::Witness).take(3).count();
+        database.placement.count = if rng.chance(0.3) { Count::Every } else { Count::Exactly(instances as u32) };
         database.restart = Restart { tries: rng.below(4) as u32, ..database.restart };
         let (role, mut dependents) = (database.name.role(), [1, 2].map(|number| world.script_service(number, None)));
         dependents[0].placement.with = Some(role.clone());

@@ -27,9 +27,9 @@ use quorate_proto::{
 use super::{
     ApiError, MAX_ATTEMPTS, RecoveryRpc, rights,
     safeguards::{
-        fence_wait_warnings, fencing_warning, first_score_warning, group_warning, growth_warning, inheritance_warning,
-        loss_timeout_warning, preference_warning, replica_warning, rolling_warning, shrink_warning,
-        stop_timeout_warning, ticket_warning, token_warning, undemoted_primary_warning,
+        fence_wait_warnings, fencing_warning, group_warning, growth_warning, inheritance_warning, loss_timeout_warning,
+        preference_warning, replica_warning, rolling_warning, shrink_warning, stop_timeout_warning, ticket_warning,
+        token_warning, undemoted_primary_warning,
     },
 };
 
@@ -91,7 +91,6 @@ impl RecoveryRpc {
                 loss_timeout_warning,
                 replica_warning,
                 undemoted_primary_warning,
-                first_score_warning,
                 growth_warning,
                 inheritance_warning,
             ] {
@@ -99,6 +98,7 @@ impl RecoveryRpc {
             }
             response.warnings.extend(self.check_storage(&changed, &edits).await?);
             self.0.check_open_probes(catalog, &changed)?;
+            self.check_first_scores(&database, &changed).await?;
             response.warnings.extend(self.check_absences(&database, &changed).await?);
             if has_duties {
                 response.failover_times = new_failover_times(catalog, &changed);

@@ -53,6 +53,31 @@ impl RecoveryRpc {
         Ok(changed.into_iter().filter_map(warning).collect())
     }
 
+    /// Refuses the first score command of a service with `every_member` while a node is absent. Its first promotion compares only
+    /// the members, and the absent node may have the most data (P4).
+    pub(super) async fn check_first_scores(&self, database: &Database, after: &Catalog) -> Result<(), ApiError> {
+        let has_score = |service: &Service| {
+            service.role().and_then(|role| role.as_role()).is_some_and(|(_, rules)| rules.has_score_command)
+        };
+        let is_first = |service: &&Arc<Service>| {
+            service.placement.count == Count::Every
+                && has_score(service)
+                && database.rules.catalog.services.get(&service.name).is_none_or(|old| !has_score(old))
+        };
+        for service in after.services.values().filter(is_first) {
+            let (nodes, view) = (self.recent_nodes(database).await?, self.0.handle.view().view);
+            let is_absent = |name| view.as_ref().is_some_and(|view| view.member(name).is_none());
+            let absent = format_names(nodes.iter().filter(|name| service.placement.allows(name) && is_absent(name)));
+            if !absent.is_empty() {
+                return Err(ApiError::ServiceInvalid(format!(
+                    "service {}: its first promotion cannot compare the data on absent nodes: {absent}; bring them back, evict those that are gone for good, or set placement.instances",
+                    service.name
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// Records the probes that `select` demands of the voters and recent members, also of those that are absent (F1).
     pub(super) async fn record_suspects(
         &self,
@@ -283,17 +308,6 @@ pub(super) fn growth_warning(before: &Catalog, _: &Catalog, service: &Service) -
     (count > old_count && min_ready < needed).then(|| {
         let name = &service.name;
         format!("service {name}: with more instances, a failover can promote one that lacks writes, unless promoted.min_ready is {needed}")
-    })
-}
-
-/// Returns a warning if a stopped service gets its first score command. Nobody has recorded which replicas are in sync.
-pub(super) fn first_score_warning(before: &Catalog, _: &Catalog, service: &Service) -> Option<String> {
-    let has_score = |service: &Service| {
-        service.role().and_then(|role| role.as_role()).is_some_and(|(_, rules)| rules.has_score_command)
-    };
-    let name = &service.name;
-    (has_score(service) && !has_score(before.services.get(name)?) && !before.is_wanted(name)).then(|| {
-        format!("service {name}: its first promotion cannot tell an outdated copy; start it only while all its nodes are present")
     })
 }
 

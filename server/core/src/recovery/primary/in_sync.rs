@@ -1,6 +1,6 @@
 //! The in-sync replicas of a role with a score command. A replica leaves the set when it ends or lags beside a promoted
 //! one, or when either is in maintenance. It returns when it has caught up. Scores cannot show what an absent replica
-//! has, so a promotion needs the score of an in-sync replica (P4).
+//! has, so a promotion needs the score of an in-sync replica (P4). The first one needs the scores of all.
 //!
 //! An attribute records the set and its *watermark*, a score that all of them have reached. One that falls below it
 //! has lost data.
@@ -21,7 +21,11 @@ use crate::{
         ChangeKind,
         attributes::{Attribute, AttributeKey, UNKNOWN_WATERMARK, WATERMARK_PREFIX},
     },
-    types::{Duration, Instant, NodeName, ServiceName, service::RoleRules},
+    recovery::placement::{Obstacle, of_service},
+    types::{
+        Duration, Instant, NodeName, ServiceName,
+        service::{Count, RoleRules},
+    },
     wire::UnitState,
 };
 
@@ -248,6 +252,32 @@ impl Primary {
         let holder = self.recorded_holder(&replicas.role()).filter(|holder| nodes.contains(holder));
         let others = nodes.iter().cloned().chain(self.recorded_nodes(replicas).into_keys());
         holder.into_iter().chain(others.filter(|node| !self.is_surplus(replicas, node))).find(|node| !is_present(node))
+    }
+
+    /// Returns the obstacle of a first promotion while only these replicas have a score. Any other may have the most data.
+    pub(super) fn missing_first_scores(
+        &self,
+        replicas: &ServiceName,
+        rules: RoleRules,
+        ready: &BTreeSet<&NodeName>,
+    ) -> Option<Obstacle> {
+        if !rules.has_score_command || !self.in_sync_set(replicas).nodes.is_empty() {
+            return None;
+        }
+        let service = self.catalog.services.get(replicas)?;
+        let needed = if let Count::Exactly(count) = service.placement.count {
+            count as usize
+        } else {
+            let placed = of_service(&self.placement.units, replicas).map(|(_, node)| node);
+            let drained = self
+                .members
+                .iter()
+                .filter(|(node, member)| member.host.runs_services && self.catalog.drained.contains_key(*node));
+            let recorded = self.recorded_nodes(replicas);
+            let nodes = placed.chain(drained.map(|(node, _)| node)).chain(recorded.keys());
+            nodes.filter(|node| self.is_selected(service, node)).collect::<BTreeSet<_>>().len()
+        };
+        (ready.len() < needed).then_some(Obstacle::MissingScores { known: ready.len(), needed })
     }
 
     /// Returns whether the service was removed since its last promotion, so that any replica may have run alone.

@@ -204,6 +204,7 @@ impl Primary {
         let rival = self.rival_node(replicas);
         let best = self.awaited_node(role, replicas).or_else(|| self.retained_node(role).cloned());
         let best = self.missing_in_sync_node(replicas, &comparable).or(best);
+        let missing_scores = self.missing_first_scores(replicas, rules, &comparable);
         let unreached = self.unreached_node(role).map(|node| (score(&node), node));
         let unreached = unreached.or_else(|| self.best_maintained_node(replicas, rules));
         let mut all = BTreeMap::new();
@@ -226,6 +227,9 @@ impl Primary {
                 }
                 _ if let Some(best) = self.better_in_sync_node(replicas, rules, node).filter(|_| !is_forced(node)) => {
                     Eligibility::Barred(Obstacle::Lag(best))
+                }
+                _ if let Some(obstacle) = missing_scores.clone().filter(|_| !is_forced(node)) => {
+                    Eligibility::Barred(obstacle)
                 }
                 Some(score) if has_enough || is_forced(node) => Eligibility::Score(score),
                 Some(_) => Eligibility::Barred(Obstacle::TooFewReplicas { ready, needed: rules.min_ready }),

@@ -310,3 +310,45 @@ fn p4_another_leader_does_not_begin_max_lag_again() {
     cluster.run_with_scores([9, 5, 10], 8);
     assert_eq!(cluster.in_sync_record(), Some("n3"));
 }
+
+#[test]
+fn p4_first_promotion_waits_for_every_copy() {
+    type Step = fn(&mut Cluster);
+    let fail: Step = |cluster| {
+        cluster.fails.insert((node("n1"), "db".into()));
+        crash(cluster);
+    };
+    let absences: [(Step, Step); 4] = [
+        (fail, |cluster| cluster.fails.clear()),
+        (|cluster| cluster.lose("n1"), |cluster| cluster.boot("n1")),
+        (drain, |cluster| cluster.edit(vec![Edit::Drain(node("n1"), None)])),
+        (|_| {}, |_| {}),
+    ];
+    for count in [Count::Exactly(3), Count::Every] {
+        for (number, (leave, come_back)) in absences.into_iter().enumerate() {
+            let mut database = database_with_min_ready(2);
+            database.placement.count = count;
+            let mut cluster = Cluster::new(&NODES, vec![database]);
+            cluster.run_with_scores([FAILS; 3], 1);
+            leave(&mut cluster);
+            cluster.run_with_scores([FAILS, 5, 5], 30);
+            assert!(cluster.take_promotions().is_empty(), "{count:?}, {number}");
+            come_back(&mut cluster);
+            cluster.run_with_scores([9, 5, 5], 90);
+            assert_eq!(cluster.take_promotions(), ["n1"], "{count:?}, {number}");
+        }
+    }
+}
+
+#[test]
+fn operator_can_force_the_first_promotion() {
+    let mut cluster = Cluster::new(&NODES, vec![database(3)]);
+    cluster.run_with_scores([FAILS, 7, 5], 5);
+    let request =
+        |is_forced| Directive::SwitchOver(Switchover { service: name("db"), from: None, to: None, is_forced });
+    let refusal = cluster.direct(request(false));
+    assert!(matches!(&refusal, Err(DirectiveError::RoleObstacle(text)) if text.contains("only 2")), "{refusal:?}");
+    cluster.direct(request(true)).unwrap();
+    cluster.run_with_scores([FAILS, 7, 5], 10);
+    assert_eq!(cluster.take_promotions(), ["n2"]);
+}
