@@ -90,6 +90,7 @@ pub fn convert(root: &Element, cluster: &mut Cluster) -> Result<(), Error> {
     converter.mark_primary_records();
     converter.read_levels(configuration);
     converter.read_constraints(configuration);
+    converter.order_rivals();
     converter.refuse_conflicts();
     for alert in configuration.section("alerts") {
         alert.refuse("there are no alert agents: use `quorate events --follow` or the metrics");

@@ -93,9 +93,23 @@ impl Converter<'_> {
             Err(CYCLE)
         } else {
             if !target.is_role {
-                element.change("placement.apart: if too few nodes are left, level and name decide which service runs");
+                element
+                    .change("placement.apart and after: if too few nodes are left, the service that starts first runs");
             }
             add(&mut self.cluster.services[service].apart, target)
+        }
+    }
+
+    /// Makes each service start after those that it avoids, unless they are ordered already. The lower level wins a node, as the
+    /// other resource does in Pacemaker.
+    pub(super) fn order_rivals(&mut self) {
+        for service in 0..self.cluster.services.len() {
+            for rival in self.cluster.services[service].apart.clone().into_iter().filter(|rival| !rival.is_role) {
+                if !self.depends_on(rival.service, service) && !self.depends_on(service, rival.service) {
+                    // With a full list, level and name decide.
+                    let _ = add(&mut self.cluster.services[service].after, rival);
+                }
+            }
         }
     }
 

@@ -89,9 +89,13 @@ fn colocated_service_requires_the_end_of_its_partner() {
 }
 
 #[test]
-fn anti_colocation_is_reported_as_changed() {
-    let import = constrained("<rsc_colocation rsc='a' with-rsc='b' score='-INFINITY'/>");
-    assert!(text(&import, "report.txt").contains("level and name decide"));
+fn avoided_service_starts_first_unless_an_order_says_the_opposite() {
+    let avoid = "<rsc_colocation rsc='a' with-rsc='b' score='-INFINITY'/>";
+    let import = constrained(avoid);
+    assert_eq!(key(&import, "a.after"), r#"["b"]"#);
+    assert!(text(&import, "report.txt").contains("the service that starts first runs"));
+    let import = constrained(&format!("{avoid}<rsc_order first='a' then='b'/>"));
+    assert!(!text(&import, "services.toml").contains("after"));
 }
 
 #[test]
