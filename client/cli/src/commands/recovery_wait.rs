@@ -93,7 +93,7 @@ async fn await_goal(
         return Err(Failure::NotRecovered(text));
     }
     let mut last = None;
-    let waiting = watch(app, &goal, &mut last);
+    let waiting = watch(app, &mut goal, &mut last);
     match limit {
         None => waiting.await.map(Some),
         Some(limit) => match timeout(limit, waiting).await {
@@ -125,7 +125,11 @@ pub fn covered_group(name: &str, services: &[v1::Service], recovery: &v1::Recove
 }
 
 /// Watches recovery until the goal is reached, and prints the progress for the user.
-async fn watch(app: &App, goal: &RecoveryGoal<'_>, last: &mut Option<v1::Recovery>) -> Result<v1::Recovery, Failure> {
+async fn watch(
+    app: &App,
+    goal: &mut RecoveryGoal<'_>,
+    last: &mut Option<v1::Recovery>,
+) -> Result<v1::Recovery, Failure> {
     let mut watch = app.client.watch_recovery();
     // Time at which the current state counts as stable.
     let mut stable_at: Option<Instant> = None;
@@ -168,6 +172,7 @@ async fn watch(app: &App, goal: &RecoveryGoal<'_>, last: &mut Option<v1::Recover
                 if !changes.is_empty() || recovery.replicas.is_empty() {
                     remind_at = Instant::now() + REMINDER_INTERVAL;
                 }
+                goal.note_lag(&recovery);
                 if let Some(outcome) = goal.lost_switchover(&recovery) {
                     return Err(Failure::NotRecovered(outcome));
                 }

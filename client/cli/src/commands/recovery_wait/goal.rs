@@ -24,6 +24,8 @@ pub struct RecoveryGoal<'a> {
     pub(super) target: Option<(&'a str, Option<u32>, &'a str)>,
     /// The tokens of the target's role before a switchover. Any other token belongs to a later promotion.
     former_tokens: Vec<v1::Token>,
+    /// The scores of the target and of a better replica, when the role was last seen vacant.
+    lag: Option<String>,
     /// The role of a switchover, and the services that depend on it.
     dependents: BTreeSet<String>,
     /// The scope of a maintenance. Each ready instance in it must run on without its agent.
@@ -263,6 +265,23 @@ impl<'a> RecoveryGoal<'a> {
         }
     }
 
+    /// Notes whether the target of a switchover lags while no instance is promoted.
+    pub(super) fn note_lag(&mut self, recovery: &v1::Recovery) {
+        let Some((role, None, node)) = self.target else { return };
+        let replicas = recovery.replicas.iter().filter(|replica| replica.service == without_role(role));
+        if replicas.clone().any(|replica| replica.promoted) {
+            return;
+        }
+        let own = replicas.clone().find(|replica| replica.node_name == node).and_then(|replica| replica.score);
+        let best = replicas.filter_map(|replica| Some((replica.score?, &replica.node_name))).max();
+        let has_won = recovery
+            .instances
+            .iter()
+            .any(|entry| entry.service == role && entry.node_name == node && entry.state() == InstanceState::Starting);
+        let lag = own.zip(best).filter(|(own, (best, _))| own < best && !has_won);
+        self.lag = lag.map(|(own, (best, other))| format!("its score was {own}, and that of {other} was {best}"));
+    }
+
     /// Describes the outcome of a switchover, if a later promotion has given the role to another node than the target.
     pub(super) fn lost_switchover(&self, recovery: &v1::Recovery) -> Option<String> {
         let (role, None, node) = self.target? else { return None };
@@ -271,11 +290,15 @@ impl<'a> RecoveryGoal<'a> {
         }
         let is_new = |entry: &&v1::ServiceInstance| entry.token.is_some_and(|new| !self.former_tokens.contains(&new));
         let winner = &promotions(recovery, role).find(is_new)?.node_name;
-        (winner != node).then(|| {
-            escape(&format!(
-                "{winner} was promoted instead of {node}, because of a lag, a failure or a new epoch; see `quorate history --last 10`"
-            ))
-        })
+        let is_failure = |entry: &&v1::ServiceInstance| {
+            without_role(&entry.service) == without_role(role) && entry.node_name == node && has_failed(entry)
+        };
+        let cause = match (recovery.instances.iter().find(is_failure), &self.lag) {
+            (Some(failure), _) => format!("which has failed: {}", failure.reason),
+            (None, Some(lag)) => format!("which has not caught up: {lag}"),
+            (None, None) => "because of a failure or a new epoch; see `quorate history --last 10`".to_owned(),
+        };
+        (winner != node).then(|| escape(&format!("{winner} was promoted instead of {node}, {cause}")))
     }
 
     /// Describes the outcome of a move, if recovery is complete and the instance is not on its target.
