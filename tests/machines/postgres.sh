@@ -129,6 +129,26 @@ slow_test_postgres_that_has_diverged_confirms_only_rows_that_it_has() {
   await says '^-1.0$' sql "$old" 'select min(i), max(i) from t'
 }
 
+slow_test_postgres_is_forced_to_a_replica_that_lags() {
+  local old new
+  export AWAIT_SECONDS=180
+  load_example quorate
+  prepare_machines
+  set_up
+  await is_settled
+  old=$(promoted_node) && new=$(others "$old" | sed -n 1p)
+  await sql "$old" 'create table if not exists t (i int)'
+  await sql "$new" 'select from t'
+  on "$old" nft "table ip lag { chain o { type filter hook output priority 0; ip daddr 10.0.0.${new#n} tcp sport 5432 drop; }; }"
+  sql "$old" 'insert into t select generate_series(1, 50000)'
+  await says '^0$' sql "$new" "select count(*) from pg_stat_wal_receiver where pg_terminate_backend(pid)"
+  q service switchover pg --to "$new" --force --wait=90s
+  on "$old" nft delete table ip lag
+  await sql "$new" 'insert into t values (-1)'
+  says '^t$' sql "$new" 'select bool_and(flush_lsn <= sent_lsn) from pg_stat_replication'
+  await says '^-1$' sql "$old" 'select max(i) from t'
+}
+
 slow_test_postgres_that_was_promoted_by_hand_wins_no_election() {
   local old stale other
   export AWAIT_SECONDS=180
@@ -161,7 +181,7 @@ slow_test_postgres_on_another_port_reports_a_replica_that_has_missed_too_much() 
   create_database
   sed -Ei 's|host=(n.),(n.) (.*) (.*) |postgresql://\1:5433,\2:5433?\3\&\4\&|; $a port = 5433\nwal_keep_size = 0' "$R"/n?.disk/var/lib/postgresql/node.conf
   start_cluster
-  services | sed 's/pgdata =/pgport = "5433", &/; /^health/s/\[/&"env", "PGPORT=5433", /' | apply
+  services | sed 's/pgdata =/pgport = "5433", &/' | apply
   export PGPORT=5433
   old=$(promoted_node) && stale=$(others "$old" | sed -n 1p)
   sed -i '1i host replication all 10.0.0.'"${stale#n}"'/32 reject' "$R/$old.disk$DATA/pg_hba.conf"
@@ -173,7 +193,7 @@ slow_test_postgres_on_another_port_reports_a_replica_that_has_missed_too_much() 
   q drain "$stale" --reason test --wait=90s
   for _ in 1 2 3; do await sql "$old" 'select pg_current_xact_id(), pg_switch_wal(); checkpoint'; done
   q undrain "$stale"
-  await says 'exited with 3' q service why pg
+  await says 'has removed the log that it needs' q service why pg
 
   printf '%s\n' '#!/bin/sh' 'echo pg_rewind: need to copy 1 MB; exit 1' | install /dev/stdin "$R/pg_rewind"
   on "$stale" mount --bind "$R/pg_rewind" "$BIN/pg_rewind"

@@ -784,6 +784,22 @@ test_failing_replica_is_explained_and_the_last_primary_is_not_restarted() {
   exits 5 'would have no primary' q service restart db --node n1
 }
 
+test_history_has_the_reason_of_a_failed_or_late_demotion() {
+  start_cluster
+  echo 'echo ocf-exit-reason:table is locked >&2; exit 1' >"$R/demote"
+  apply <<<"[services.db]
+    command = ['sleep', '9999']
+    placement.instances = 3
+    promoted = { promote = ['true'], demote = ['sh', '$R/demote'], demote_timeout = '3s', score = ['echo', '1'], preferred = ['n1'] }"
+  await in_sync db n1 n2 n3
+  q service switchover db --to n2
+  await says 'n1.*it was killed, since its demotion failed: table is locked' q history
+  await promoted_on db n2
+  echo 'sleep 9999' >"$R/demote"
+  await q service switchover db --to n3
+  await says 'n2.*it was killed, since its demotion did not end in time' q history
+}
+
 test_first_promotion_waits_for_a_copy_that_fails_or_is_absent() {
   database() {
     echo "[services.$1]

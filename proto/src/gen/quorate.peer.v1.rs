@@ -2655,6 +2655,9 @@ pub struct RoleElection {
     /// True if the candidate may be promoted.
     #[prost(bool, tag = "4")]
     pub is_won: bool,
+    /// True if an operator accepts that the candidate lacks data.
+    #[prost(bool, tag = "5")]
+    pub is_forced: bool,
 }
 impl ::prost::Name for RoleElection {
     const NAME: &'static str = "RoleElection";

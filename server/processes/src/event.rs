@@ -51,8 +51,8 @@ pub enum Event {
     },
     /// A check has found another role than the last promotion or demotion has left. The next check repeats the event.
     WrongRole(FoundRole),
-    /// The processes were killed, because the promoted role did not end otherwise.
-    RoleKilled,
+    /// The processes were killed, because the promoted role did not end otherwise. The text has the cause.
+    RoleKilled(String),
     /// Nothing of the instance is left.
     Gone(EndRecord),
     /// The connection to the runner broke. [`crate::adopt`] finds the current state. A runner never sends this event

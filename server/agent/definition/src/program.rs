@@ -285,8 +285,13 @@ pub fn unprivileged_user(from: &v1::Service) -> Option<&str> {
     (!program.user.is_empty() && program.group.is_empty() && from.secrets.is_empty()).then_some(&program.user)
 }
 
-/// Returns the user and group for a service's check commands: those of the service itself.
+/// Returns the user and group for a service's check commands: those of the service itself. With a role, the checks of a
+/// resource agent get its parameters, like the other commands of that role.
 fn check_credentials(from: &v1::Service) -> Option<RunAs> {
+    if let (Some(Kind::Ocf(agent)), Some(_)) = (&from.kind, &from.promoted) {
+        let variables = agent.parameters.iter().map(|(name, value)| (format!("OCF_RESKEY_{name}"), value.clone()));
+        return Some(RunAs { variables: variables.collect(), ..RunAs::default() });
+    }
     let Some(Kind::Program(program) | Kind::Task(program)) = &from.kind else { return None };
     let (user, group) = (non_empty(&program.user), non_empty(&program.group));
     let is_set = user.is_some() || group.is_some() || !program.environment.is_empty();

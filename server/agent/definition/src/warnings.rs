@@ -48,6 +48,7 @@ pub fn warnings(from: &v1::Service) -> Vec<String> {
     unused
         .chain(data_loss(from))
         .chain(min_ready_warning(from))
+        .chain(postgres_warning(from))
         .chain(single_node_warning(from))
         .chain(grace_warning(from))
         .map(|text| format!("service {}: {text}", from.name))
@@ -69,16 +70,36 @@ fn single_node_warning(from: &v1::Service) -> Option<String> {
     Some(format!("it cannot fail over, since placement.only_preferred allows only {node}"))
 }
 
+/// Returns a warning if `pgsqlms` lacks the commands that bring a copy back, or runs them too rarely.
+fn postgres_warning(from: &v1::Service) -> Option<String> {
+    const MAX_INTERVAL_SECONDS: i64 = 5;
+    let promoted = from.promoted.as_ref().filter(|_| is_postgres(from))?;
+    let text = match from.health.as_ref().filter(|health| health.check.is_some()) {
+        _ if promoted.pre_start.is_empty() => {
+            "a primary that is killed, as after a short loss of quorum, does not start again: set promoted.pre_start"
+        }
+        None => "a copy that pg-rewind starts without a primary never replicates: set the health check",
+        Some(health) if health.interval.is_some_and(|interval| interval.seconds > MAX_INTERVAL_SECONDS) => {
+            "commits can wait for the next health check of a replica: set health.interval"
+        }
+        Some(_) => return None,
+    };
+    Some(format!("{text} as in the guide to promoted roles"))
+}
+
+fn is_postgres(from: &v1::Service) -> bool {
+    matches!(&from.kind, Some(Kind::Ocf(of)) if matches!(ocf::name(&of.agent), Ok((_, "pgsqlms"))))
+}
+
 fn min_ready_warning(from: &v1::Service) -> Option<String> {
     let promoted = from.promoted.as_ref().filter(|promoted| promoted.count <= 1)?;
     let Count::Instances(count @ 2..) = from.placement.as_ref()?.count? else { return None };
-    let is_postgres = matches!(&from.kind, Some(Kind::Ocf(of)) if matches!(ocf::name(&of.agent), Ok((_, "pgsqlms"))));
     if promoted.min_ready == count {
         return Some(format!(
             "it cannot fail over from a lost node, since promoted.min_ready needs all {count} instances"
         ));
     }
-    (is_postgres && count > 2 && promoted.min_ready == 0).then(|| {
+    (is_postgres(from) && count > 2 && promoted.min_ready == 0).then(|| {
         format!(
             "a failover can lose writes that only an absent replica has confirmed: set promoted.min_ready = {}",
             count - 1
@@ -143,6 +164,25 @@ mod tests {
     }
 
     #[test]
+    fn postgres_without_its_repair_commands_is_reported() {
+        let warning = |pre_start: &[&str], interval: Option<u64>| {
+            let health = interval.map(|seconds| v1::HealthCheck {
+                check: Some(<_>::default()),
+                interval: std::time::Duration::from_secs(seconds).try_into().ok(),
+                ..<_>::default()
+            });
+            let pre_start = pre_start.iter().map(|&word| word.to_owned()).collect();
+            let kind = Some(Kind::Ocf(v1::OcfAgent { agent: "heartbeat:pgsqlms".into(), ..<_>::default() }));
+            let promoted = Some(v1::Promotion { pre_start, score: vec!["score".into()], ..<_>::default() });
+            warnings(&v1::Service { kind, health, promoted, ..<_>::default() }).concat()
+        };
+        assert!(warning(&[], Some(2)).contains("set promoted.pre_start"));
+        assert!(warning(&["pg-rewind"], None).contains("set the health check"));
+        assert!(warning(&["pg-rewind"], Some(15)).contains("set health.interval"));
+        assert_eq!(warning(&["pg-rewind"], Some(2)), "");
+    }
+
+    #[test]
     fn min_ready_that_is_too_high_or_missing_is_reported() {
         let warning = |instances, min_ready| {
             let agent = v1::OcfAgent { agent: "heartbeat:pgsqlms".into(), ..<_>::default() };
@@ -152,7 +192,7 @@ mod tests {
                 promoted: Some(v1::Promotion { min_ready, score: vec!["score".into()], ..<_>::default() }),
                 ..<_>::default()
             };
-            warnings(&service).concat()
+            min_ready_warning(&service).unwrap_or_default()
         };
         assert!(warning(2, 2).contains("cannot fail over"));
         assert!(warning(3, 0).contains("min_ready = 2"));

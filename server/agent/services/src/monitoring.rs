@@ -38,6 +38,8 @@ const ORDER_RETRY_INTERVAL: Duration = Duration::from_millis(50);
 const RUNNER_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Longest interval of a health check for whose first success a rolling change waits.
 const MAX_AWAITED_INTERVAL: Duration = Duration::from_secs(60);
+/// Longest time from a promotion to the next health check of each replica.
+const MAX_CHECK_DELAY_AFTER_PROMOTION: Duration = Duration::from_secs(2);
 
 /// The next check of an instance, and the results of earlier ones.
 struct CheckState {
@@ -118,7 +120,7 @@ impl Unit {
                         state.redefine(&service);
                         new_monitor = service.safeguards.is_resource.then(|| Box::pin(monitor_order(service)));
                     }
-                    Some(UnitCommand::Replica(order)) => state.replica.iter().for_each(|task| task.send(order.clone())),
+                    Some(UnitCommand::Replica(order)) => state.order_replica(order),
                     Some(UnitCommand::StopTimeout(timeout)) => {
                         let message = v1::Service { stop_timeout: timeout.try_into().ok(), ..message.clone() };
                         // The commands of a role name its replica, which a template does not know.
@@ -234,12 +236,7 @@ impl Unit {
                 };
                 self.report(ProcessEventKind::WrongRole(role)).await;
             }
-            Event::RoleKilled => {
-                self.report_unhealthy(
-                    "it was killed, since its demotion failed, or a change of its role was late".into(),
-                )
-                .await
-            }
+            Event::RoleKilled(reason) => self.report_unhealthy(reason).await,
             Event::Unhealthy { silent } => {
                 self.report_unhealthy(format!("its watchdog was silent for {}", humantime::format_duration(silent)))
                     .await;
@@ -315,6 +312,19 @@ impl CheckState {
             self.replica_interval = roles::check_interval(&message);
             self.schedule();
         }
+    }
+
+    /// Passes an order to the task of the replica. After a promotion, a health check may find that it cannot follow.
+    fn order_replica(&mut self, order: ReplicaOrder) {
+        if matches!(&order, ReplicaOrder::Notify(notification) if notification.is_done)
+            && let Some((check, timeout, interval, _)) = &self.checks.health
+            && *interval > MAX_CHECK_DELAY_AFTER_PROMOTION
+            && self.ready
+            && !self.in_maintenance
+        {
+            self.next_check = Some(Box::pin(run_check(check.clone(), *timeout, MAX_CHECK_DELAY_AFTER_PROMOTION)));
+        }
+        self.replica.iter().for_each(|task| task.send(order.clone()));
     }
 
     /// Schedules the next check: for readiness until the instance is ready, and for health after that.

@@ -63,19 +63,22 @@ pub(super) fn orders_to_pb((service, from): (&ServiceName, &RoleOrders)) -> pb::
         service: service.to_string(),
         active: nodes_to_pb(&from.active),
         promoted: nodes_to_pb(&from.promoted),
-        election: from.election.as_ref().map(|Election { id, candidate, former, is_won }| pb::RoleElection {
-            id: *id,
-            candidate: candidate.to_string(),
-            former: nodes_to_pb(former),
-            is_won: *is_won,
+        election: from.election.as_ref().map(|Election { id, candidate, former, is_won, is_forced }| {
+            pb::RoleElection {
+                id: *id,
+                candidate: candidate.to_string(),
+                former: nodes_to_pb(former),
+                is_won: *is_won,
+                is_forced: *is_forced,
+            }
         }),
     }
 }
 
 pub(super) fn orders(from: Vec<pb::RoleOrders>) -> Result<BTreeMap<ServiceName, RoleOrders>, WireError> {
-    let election = |pb::RoleElection { id, candidate, former, is_won }| {
+    let election = |pb::RoleElection { id, candidate, former, is_won, is_forced }| {
         let (candidate, former) = (name("election.candidate", &candidate)?, nodes("election.former", former)?);
-        Ok::<_, WireError>(Election { id, candidate, former, is_won })
+        Ok::<_, WireError>(Election { id, candidate, former, is_won, is_forced })
     };
     let role = |from: pb::RoleOrders| {
         let (active, promoted) = (nodes("roles.active", from.active)?, nodes("roles.promoted", from.promoted)?);
@@ -115,7 +118,7 @@ mod tests {
             let report = ReplicaReport { score: Some(-3), follows, is_candidate: true, election: 4, ..<_>::default() };
             assert_eq!(replicas(vec![replica_to_pb((&service, &report))]), Ok([(service.clone(), report)].into()));
         }
-        let election = Some(Election { id: 9, candidate: node.clone(), former: set(), is_won: true });
+        let election = Some(Election { id: 9, candidate: node.clone(), former: set(), is_won: true, is_forced: true });
         let role = RoleOrders { active: set(), promoted: BTreeSet::new(), election };
         assert_eq!(orders(vec![orders_to_pb((&service, &role))]), Ok([(service, role)].into()));
         let key = AttributeKey { name: "a".into(), node: Some(node.clone()), until_reboot: true };

@@ -186,6 +186,8 @@ pub enum ProcessOrder {
 pub struct Notification {
     /// Whether the promotion is done. Otherwise it is about to begin, and the replica reports its score first.
     pub is_done: bool,
+    /// Whether an operator forces the promotion that is about to begin.
+    pub is_forced: bool,
     /// The nodes of all replicas that are notified.
     pub active: BTreeSet<NodeName>,
     /// The nodes of the promotion.

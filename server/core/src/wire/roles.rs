@@ -53,6 +53,8 @@ pub struct Election {
     pub former: BTreeSet<NodeName>,
     /// Whether all replicas were notified, and the candidate is still the best. It may then be promoted once.
     pub is_won: bool,
+    /// Whether an operator accepts that the candidate lacks data.
+    pub is_forced: bool,
 }
 
 impl ReplicaReport {

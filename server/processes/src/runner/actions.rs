@@ -45,6 +45,8 @@ pub(super) struct Actions {
     role: ExpectedRole,
     /// Whether a promotion was killed. Its request may still take effect, so no demotion counts.
     has_aborted_promotion: bool,
+    /// The reason why the last change of the role has failed, if that leads to a kill.
+    change_failure: Option<String>,
     /// The end of the last monitor command.
     monitored_at: Option<Moment>,
 }
@@ -115,12 +117,16 @@ impl Actions {
     pub(super) fn deadline(&self) -> Option<Moment> {
         self.running.as_ref().map(|running| running.deadline)
     }
+
+    fn kill_reason(&self) -> String {
+        format!("it was killed, since {}", self.change_failure.as_deref().unwrap_or("its role had to end at once"))
+    }
 }
 
 impl Machine {
     pub(super) fn on_action_request(&mut self, client: Client) {
         if client.request.action == Action::Release {
-            self.emit(Event::RoleKilled);
+            self.emit(Event::RoleKilled(self.actions.kill_reason()));
             // A monitor command that has begun since the kill may hang on what is left, and the release would wait for it.
             if let Some(job) = self.job.as_ref().filter(|job| job.role == Role::Monitor) {
                 self.kill_job(job.pid);
@@ -134,6 +140,11 @@ impl Machine {
         let is_void = |running: &mut Running| running.deadline <= now || !running.client.is_connected();
         if let Some(running) = self.actions.running.take_if(is_void) {
             self.actions.has_aborted_promotion |= running.client.request.action == Action::Promote;
+            match running.client.request.action {
+                Action::Promote => self.actions.change_failure = Some("its promotion did not end in time".into()),
+                Action::Demote => self.actions.change_failure = Some("its demotion did not end in time".into()),
+                _ => {}
+            }
             self.abort_action(running, "it took too long");
         }
         self.actions.queue.retain(Client::is_connected);
@@ -240,7 +251,12 @@ impl Machine {
     fn end_action(&mut self, client: Client, result: ActionResult) {
         match (client.request.action, &result) {
             (Action::Promote, Ok(_)) => self.actions.role = ExpectedRole::Promoted,
-            (Action::Demote | Action::Release, Ok(_)) => self.actions.role = ExpectedRole::Unpromoted,
+            (Action::Demote | Action::Release, Ok(_)) => {
+                (self.actions.role, self.actions.change_failure) = (ExpectedRole::Unpromoted, None);
+            }
+            (Action::Demote, Err(reason)) => {
+                self.actions.change_failure.get_or_insert_with(|| format!("its demotion failed: {reason}"));
+            }
             _ => {}
         }
         // The next action of a promotion follows at once, and must not wait for a monitor command.
@@ -268,6 +284,9 @@ impl Machine {
             Exit::Code(0 | 190) => FoundRole::Unpromoted,
             Exit::Code(8 | 191) => FoundRole::Promoted,
             Exit::Code(9) if self.actions.role != ExpectedRole::Unpromoted => FoundRole::Failed,
+            Exit::Signal(_) if self.actions.change_failure.is_some() => {
+                return Health::Failed(self.actions.kill_reason());
+            }
             _ => return health,
         };
         self.check_role(found);

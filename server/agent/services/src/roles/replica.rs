@@ -22,6 +22,8 @@ use crate::unit::{ReplicaOrder, Unit};
 
 /// The variable that tells a score command in an election which node is about to be promoted.
 const CANDIDATE_VARIABLE: &str = "QUORATE_CANDIDATE";
+/// The variable that tells it that an operator forces this promotion.
+const FORCED_VARIABLE: &str = "QUORATE_FORCED";
 /// Time in which a cancelled notification may still end by itself.
 const CANCEL_GRACE: Duration = Duration::from_secs(3);
 
@@ -89,6 +91,10 @@ impl Replica {
                         }
                     }
                     self.unit.report(ProcessEventKind::Notified).await;
+                    // `follow` may have begun to replace the data, so the last score is outdated.
+                    if notification.is_done && !self.unit.service.safeguards.is_resource {
+                        checked_at = checked_at.checked_sub(interval.unwrap_or_default()).unwrap_or(checked_at);
+                    }
                 }
                 Some(ReplicaOrder::CancelNotification) => {}
                 Some(ReplicaOrder::Demote) => match self.execute(Action::Correct, BTreeMap::new()).await {
@@ -121,7 +127,7 @@ impl Replica {
     }
 
     async fn notify(&mut self, notification: &Notification) {
-        let Notification { is_done, promote, promoted, .. } = notification;
+        let Notification { is_done, is_forced, promote, promoted, .. } = notification;
         let holders = if *is_done { promoted | promote } else { promoted.clone() };
         let variable = (PROMOTED_VARIABLE.to_owned(), Vec::from_iter(names(&holders)).join(" "));
         if self.unit.service.safeguards.is_resource {
@@ -131,13 +137,14 @@ impl Replica {
         }
         if !is_done {
             let candidate = promote.first().map(|node| (CANDIDATE_VARIABLE.to_owned(), node.to_string()));
-            self.report_score(candidate.into_iter().collect()).await;
+            let forced = is_forced.then(|| (FORCED_VARIABLE.to_owned(), "1".to_owned()));
+            self.report_score(candidate.into_iter().chain(forced).collect()).await;
         }
     }
 
     /// Runs the `notify` actions. `holders` is the variable with the promoted nodes.
     async fn notify_resource_agent(&mut self, notification: &Notification, holders: (String, String)) {
-        let Notification { is_done, active, promote, demote, promoted } = notification;
+        let Notification { is_done, active, promote, demote, promoted, .. } = notification;
         let former = promoted | demote;
         let (active, promoted, promote, demote) = (names(active), names(&former), names(promote), names(demote));
         // Without any promoted instance, the last one was demoted or lost, perhaps under an earlier primary.

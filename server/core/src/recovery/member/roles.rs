@@ -253,10 +253,17 @@ fn next_notification(replica: &mut ReplicaReport, orders: &RoleOrders) -> Option
         let election = orders.election.as_ref().filter(|election| election.id != replica.election)?;
         replica.election = election.id;
         let (promote, demote) = ([election.candidate.clone()].into(), election.former.clone());
-        Notification { is_done: false, active, promote, demote, promoted: orders.promoted.clone() }
+        Notification {
+            is_done: false,
+            is_forced: election.is_forced,
+            active,
+            promote,
+            demote,
+            promoted: orders.promoted.clone(),
+        }
     } else {
         let promoted = &orders.promoted - &promote;
-        Notification { is_done: true, active, promote, demote: BTreeSet::new(), promoted }
+        Notification { is_done: true, is_forced: false, active, promote, demote: BTreeSet::new(), promoted }
     };
     (replica.follows, replica.is_notifying) = (Some(orders.promoted.clone()), true);
     Some(notification)

@@ -159,7 +159,8 @@ impl Primary {
         let Some(unit) = candidates.clone().find(is_known).or_else(|| candidates.clone().next()) else { return };
         let ((slot, candidate), is_known) = (unit.clone(), is_known(&unit));
         let (mut catch_up_end, mut is_repeated) = (now + CATCH_UP_TIME, false);
-        if let Some(mut election) = known.filter(|_| is_known) {
+        let is_forced = self.forced_targets(role).any(|target| *target == candidate);
+        if let Some(mut election) = known.filter(|election| is_known && election.order.is_forced == is_forced) {
             catch_up_end = election.catch_up_end;
             let is_complete = election.active == active && self.is_complete(replicas, &election);
             election.order.is_won = is_complete && (now >= catch_up_end || !self.is_behind(&election));
@@ -171,7 +172,7 @@ impl Primary {
         }
         self.roles.election_count += 1;
         let (id, former) = ((self.epoch.0 << 32) + self.roles.election_count, &self.former_holders(replicas) & &active);
-        let order = Election { id, candidate, former, is_won: false };
+        let order = Election { id, candidate, former, is_won: false, is_forced };
         let election = RunningElection { order, slot, active, catch_up_end, is_overdue: false, is_repeated };
         self.roles.elections.insert(replicas.clone(), election);
     }
