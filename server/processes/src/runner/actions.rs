@@ -121,6 +121,11 @@ impl Actions {
     fn kill_reason(&self) -> String {
         format!("it was killed, since {}", self.change_failure.as_deref().unwrap_or("its role had to end at once"))
     }
+
+    /// Returns the cause of an exit, if the role has killed the process.
+    pub(super) fn kill_by_role(&self, exit: Exit) -> Option<String> {
+        (matches!(exit, Exit::Signal(_)) && self.change_failure.is_some()).then(|| self.kill_reason())
+    }
 }
 
 impl Machine {
@@ -284,10 +289,7 @@ impl Machine {
             Exit::Code(0 | 190) => FoundRole::Unpromoted,
             Exit::Code(8 | 191) => FoundRole::Promoted,
             Exit::Code(9) if self.actions.role != ExpectedRole::Unpromoted => FoundRole::Failed,
-            Exit::Signal(_) if self.actions.change_failure.is_some() => {
-                return Health::Failed(self.actions.kill_reason());
-            }
-            _ => return health,
+            _ => return self.actions.kill_by_role(exit).map_or(health, Health::Failed),
         };
         self.check_role(found);
         Health::Good

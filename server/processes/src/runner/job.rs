@@ -74,6 +74,9 @@ impl Machine {
             Role::Daemon | Role::Task | Role::Start => {
                 self.exit = Some(exit);
                 self.watchdog_at = None;
+                if let Some(reason) = self.actions.kill_by_role(exit) {
+                    self.emit(Event::RoleKilled(reason));
+                }
                 self.emit(Event::Exited(exit));
                 if !matches!(self.phase, Phase::Stopping(_)) {
                     self.on_program_ended(job.role, exit, job.status, first);

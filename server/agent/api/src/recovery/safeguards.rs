@@ -338,7 +338,12 @@ pub(super) fn undemoted_primary_warning(_: &Catalog, after: &Catalog, service: &
 pub(super) fn replica_warning(_: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
     let with = service.placement.with.as_ref().filter(|_| service.is_single())?;
     let (name, role) = (&service.name, &after.services.get(with)?.role()?.name);
-    let is_intended = service.placement.apart.contains(role);
+    let follows_role = |other: &Arc<Service>| after.group_chain(other).any(|member| member.name == *role);
+    let is_intended = service
+        .placement
+        .apart
+        .iter()
+        .any(|other| other == role || after.services.get(other).is_some_and(follows_role));
     (!is_intended).then(|| {
         format!("service {name} runs with any instance of {with}: write with = \"{role}\" to follow the promoted one")
     })
