@@ -34,6 +34,10 @@ database_test_postgres_keeps_the_unlogged_rows_of_an_existing_database() {
   as_postgres touch "$OCF_RESKEY_pgdata"/{quorate-started,postmaster.pid}
   /usr/local/sbin/pg-rewind
   [ ! -e "$OCF_RESKEY_pgdata/postmaster.pid" ]
+  echo "recovery_target_time = '2020-01-01'" >>"$OCF_RESKEY_pgdata/postgresql.auto.conf"
+  exits 1 'would stop at its recovery_target_time' /usr/local/sbin/pg-rewind
+  echo 'shared_buffers = many' >>"$OCF_RESKEY_pgdata/postgresql.auto.conf"
+  exits 1 'configuration has an error.*shared_buffers' /usr/local/sbin/pg-rewind
 }
 
 slow_test_postgres_replicas_with_a_password_get_the_higher_limits_of_their_primary() {
@@ -127,6 +131,29 @@ slow_test_postgres_that_has_diverged_confirms_only_rows_that_it_has() {
   await sql "$other" 'insert into t values (-1)'
   says '^t$' sql "$other" 'select flush_lsn <= sent_lsn from pg_stat_replication'
   await says '^-1.0$' sql "$old" 'select min(i), max(i) from t'
+}
+
+slow_test_postgres_switches_over_although_a_third_server_is_down_in_the_election() {
+  local old new other
+  export AWAIT_SECONDS=180
+  load_example quorate
+  prepare_machines
+  create_database
+  start_cluster
+  # This wrapper makes the server of one node seem down: pgsqlms has stored no figure, and pg-score cannot connect.
+  # shellcheck disable=SC2016 # the wrapper expands it
+  install /dev/stdin /usr/local/sbin/crash-and-score <<<'#!/bin/sh
+    if [ -n "$QUORATE_CANDIDATE" ] && rm /run/crash 2>/dev/null; then
+      attrd_updater --name lsn_location-pg --delete
+      OCF_RESKEY_pgport=1 exec /usr/local/sbin/pg-score
+    fi
+    exec /usr/local/sbin/pg-score'
+  services | sed s/pg-score/crash-and-score/ | apply
+  await is_settled
+  old=$(promoted_node) && new=$(others "$old" | sed -n 1p) && other=$(others "$old" | sed -n 2p)
+  on "$other" touch /run/crash
+  q service switchover pg --to "$new" --wait=90s
+  not on "$other" test -e /run/crash
 }
 
 slow_test_postgres_is_forced_to_a_replica_that_lags() {

@@ -400,6 +400,30 @@ database_test_redis_script_tells_two_databases_apart() {
   on n1 test -e /var/lib/redis/b/quorate-6381.has-role
 }
 
+database_test_redis_agent_survives_a_rewrite_of_its_settings_and_leaves_a_primary_that_cannot_write() {
+  local node old
+  install_redis_role
+  own_folder /var/lib/redis redis
+  for node in n1 n2 n3; do
+    printf '%s\n' 'dir /var/lib/redis' 'repl-diskless-sync-delay 0' 'appendonly yes' {requirepass,masterauth}' "secret"' \
+      >"$R/$node.disk/var/lib/redis/redis.conf"
+  done
+  name_machines
+  start_cluster
+  apply <<<"[services.db]
+    ocf = { agent = 'heartbeat:redis', parameters.config = '/var/lib/redis/redis.conf' }
+    placement.instances = 3
+    promoted = { score = ['$R/redis-role', 'score'], pre_start = ['$R/redis-role', 'pre-start'] }"
+  export REDISCLI_AUTH=secret
+  old=$(promoted_node)
+  KIND=redis writes_on "$old" 1
+  await is '[.recovery.replicas[] | select(.score and (.out_of_sync | not))] | length == 3' recovery
+  # The dump cannot take the place of a folder.
+  on "$old" sh -c 'cd /var/lib/redis; rm -f dump.rdb; mkdir dump.rdb; redis-cli bgsave'
+  await says MISCONF on "$old" redis-cli ping
+  await promoted_on db "n[^${old#n}]"
+}
+
 database_test_redis_script_stamps_only_its_primary() {
   local score
   role() { on n1 sh "$R/redis-role" "$1"; }
@@ -784,6 +808,23 @@ test_failing_replica_is_explained_and_the_last_primary_is_not_restarted() {
   exits 5 'would have no primary' q service restart db --node n1
 }
 
+test_failover_tries_an_equal_replica_after_a_late_promotion() {
+  start_cluster
+  apply <<<"[services.db]
+    command = ['sleep', '9999']
+    placement.instances = 3
+    [services.db.promoted]
+    promote = ['sh', '-c', 'test \$QUORATE_NODE != n2 || sleep 9999']
+    demote = ['true']
+    score = ['echo', '1']
+    promote_timeout = '3s'
+    preferred = ['n1', 'n2']
+    min_ready = 2"
+  await in_sync db n1 n2 n3
+  lose n1
+  AT=n3 REPLICAS=2 await promoted_on db n3
+}
+
 test_history_has_the_reason_of_a_failed_or_late_demotion() {
   start_cluster
   echo 'echo ocf-exit-reason:table is locked >&2; exit 1' >"$R/demote"
@@ -812,7 +853,7 @@ test_first_promotion_waits_for_a_copy_that_fails_or_is_absent() {
   touch "$R/n3.broken"
   start_cluster
   database db 'instances = 3' | q service apply - --yes
-  await says 'compares all 3 instances, but only 2' q service why db
+  await says 'first promotion needs the score of n3' q service why db
   rm "$R/n3.broken"
   q service restart db --node n3
   await promoted_on db n3
@@ -944,7 +985,13 @@ test_promotion_that_waits_for_a_start_is_reported() {
     placement.instances = 3
     start_timeout = '30m'
     readiness.command = ['test', '!', '-e', '/run/hang']
-    promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'] }"
+    promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'], preferred = ['n1'] }"
+  await says '^! .*first promotion needs the score of n3' q status
+  on n3 rm /run/hang
+  await in_sync db n1 n2 n3
+  q service stop db --wait=90s
+  on n3 touch /run/hang
+  q service start db
   await says '^! db.* on n3 is starting' q status
   exits 11 . q status --check
   on n3 rm /run/hang

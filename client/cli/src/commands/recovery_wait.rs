@@ -172,10 +172,10 @@ async fn watch(
                 if !changes.is_empty() || recovery.replicas.is_empty() {
                     remind_at = Instant::now() + REMINDER_INTERVAL;
                 }
-                goal.note_lag(&recovery);
                 if let Some(outcome) = goal.lost_switchover(&recovery) {
                     return Err(Failure::NotRecovered(outcome));
                 }
+                goal.note_lag(&recovery);
                 if let Some(halt) = goal.stall_reason(&recovery) {
                     return Err(Failure::ServiceDown(halt));
                 }

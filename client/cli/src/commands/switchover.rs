@@ -28,6 +28,7 @@ pub async fn run(mut app: App, args: SwitchoverArgs) -> Result<(), Failure> {
     // A switchover is not stored, so it has no revision.
     let goal = RecoveryGoal::after(0, ServiceSet::Named(vec![service]))
         .promoted(&role, &response.to_node, &before)
+        .forced(force)
         .restarted(&ready_before);
     let recovery = await_recovery(&app, follow, goal).await?;
     let is_change = response.from_node != response.to_node;

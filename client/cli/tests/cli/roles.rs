@@ -149,9 +149,10 @@ async fn switchover_waits_for_its_target() {
     again.instances[2].token = Some(v1::Token { epoch: 9, counter: 14 });
     let lags = recovery(Some(("n2", InstanceState::Waiting)));
     let lag = "which has not caught up: its score was 60, and that of n1 was 70";
-    for (state, cause) in [(promoting, "because of a failure"), (lags, lag)] {
+    let other = "because of a failure";
+    for (state, flag, cause) in [(promoting, "", other), (lags.clone(), "", lag), (lags, " --force", other)] {
         script_watch(&agent, [promoted_on("n1"), state, again.clone()]);
-        let (code, text) = stderr(&endpoints, "service switchover db --wait=60s").await;
+        let (code, text) = stderr(&endpoints, &format!("service switchover db --wait=60s{flag}")).await;
         assert!(code == 6 && text.contains(&format!("n1 was promoted instead of n2, {cause}")), "{code}: {text}");
     }
 }

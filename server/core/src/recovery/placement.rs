@@ -94,6 +94,8 @@ pub struct PlacementFacts {
     pub data_nodes: BTreeMap<ServiceName, BTreeSet<NodeName>>,
     /// For each promoted role, the nodes with a ready replica.
     pub eligibility: BTreeMap<(ServiceName, NodeName), Eligibility>,
+    /// For each promoted role, the nodes whose replicas have ended in a promotion. The latest has the highest number.
+    pub failed_promotions: BTreeMap<(ServiceName, NodeName), usize>,
 }
 
 /// The result of placement: where each instance is to run.

@@ -20,6 +20,7 @@
 //! (duty, proof), `probes` (probe, stray, suspect), `roles` (replica, election), and `tickets` (seat, ticket).
 
 mod admission;
+mod attempts;
 mod conflicts;
 mod data_nodes;
 mod departures;

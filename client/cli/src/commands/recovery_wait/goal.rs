@@ -24,7 +24,9 @@ pub struct RecoveryGoal<'a> {
     pub(super) target: Option<(&'a str, Option<u32>, &'a str)>,
     /// The tokens of the target's role before a switchover. Any other token belongs to a later promotion.
     former_tokens: Vec<v1::Token>,
-    /// The scores of the target and of a better replica, when the role was last seen vacant.
+    /// Whether no lag can make the switchover fail: it is forced, or the promotion of its target has begun.
+    is_lag_accepted: bool,
+    /// The scores of the target and of a better replica, in the last state before the outcome.
     lag: Option<String>,
     /// The role of a switchover, and the services that depend on it.
     dependents: BTreeSet<String>,
@@ -85,6 +87,11 @@ impl<'a> RecoveryGoal<'a> {
     pub fn promoted(self, role: &'a str, node: &'a str, before: &v1::Recovery) -> Self {
         let former_tokens = promotions(before, role).filter_map(|instance| instance.token).collect();
         Self { target: Some((role, None, node)), former_tokens, ..self }
+    }
+
+    /// Notes whether the switchover is forced.
+    pub fn forced(self, is_forced: bool) -> Self {
+        Self { is_lag_accepted: is_forced, ..self }
     }
 
     /// Notes the dependents of a switchover's role. The wait then ends with them, even if other services still start.
@@ -265,20 +272,17 @@ impl<'a> RecoveryGoal<'a> {
         }
     }
 
-    /// Notes whether the target of a switchover lags while no instance is promoted.
+    /// Notes whether the target of a switchover lags behind another unpromoted replica.
     pub(super) fn note_lag(&mut self, recovery: &v1::Recovery) {
         let Some((role, None, node)) = self.target else { return };
-        let replicas = recovery.replicas.iter().filter(|replica| replica.service == without_role(role));
-        if replicas.clone().any(|replica| replica.promoted) {
-            return;
-        }
-        let own = replicas.clone().find(|replica| replica.node_name == node).and_then(|replica| replica.score);
-        let best = replicas.filter_map(|replica| Some((replica.score?, &replica.node_name))).max();
-        let has_won = recovery
+        self.is_lag_accepted |= recovery
             .instances
             .iter()
             .any(|entry| entry.service == role && entry.node_name == node && entry.state() == InstanceState::Starting);
-        let lag = own.zip(best).filter(|(own, (best, _))| own < best && !has_won);
+        let replicas = recovery.replicas.iter().filter(|entry| entry.service == without_role(role) && !entry.promoted);
+        let own = replicas.clone().find(|replica| replica.node_name == node).and_then(|replica| replica.score);
+        let best = replicas.filter_map(|replica| Some((replica.score?, &replica.node_name))).max();
+        let lag = own.zip(best).filter(|(own, (best, _))| own < best && !self.is_lag_accepted);
         self.lag = lag.map(|(own, (best, other))| format!("its score was {own}, and that of {other} was {best}"));
     }
 

@@ -24,6 +24,8 @@ struct Cost {
     /// For a promoted role: whether it would have to move here, and the score of the replica. Nothing else outweighs a
     /// score, since a lower one may lose data.
     role: (bool, Reverse<i64>),
+    /// The rank of the last promotion here that has ended its replica; none if there is none.
+    failed_promotion: Option<usize>,
     /// The highest rank among the rivals that would have to leave; none if there are none (U1). Higher is placed first.
     displaced_rank: Option<usize>,
     /// Whether a direct or indirect requirement is down on this node (U2).
@@ -125,6 +127,7 @@ impl Placer<'_> {
                 Some(Eligibility::Score(score)) => (true, Reverse(*score)),
                 _ => (false, Reverse(0)),
             },
+            failed_promotion: self.facts.failed_promotions.get(&(service.name.clone(), host.name.clone())).copied(),
             displaced_rank: self.displaced_rank(service, host, runs),
             misses_requirement: self.lacks_requirement(service, &host.name),
             health: match self.facts.site_problems.get(&(service.name.clone(), host.name.clone())) {

@@ -73,13 +73,8 @@ pub enum Obstacle {
         /// The minimum.
         needed: u32,
     },
-    /// The first promotion needs the scores of all replicas.
-    MissingScores {
-        /// The number of replicas with a usable score.
-        known: usize,
-        /// The number of all replicas.
-        needed: usize,
-    },
+    /// The first promotion needs the score of the replica on this node; none if that runs nowhere.
+    MissingScore(Option<NodeName>),
 }
 
 /// The fitness of a replica for its promoted role.
@@ -135,11 +130,13 @@ impl fmt::Display for Obstacle {
             }
             Self::NoScore => f.write_str("its instance there has no score"),
             Self::NegativeScore(score) => write!(f, "its instance there has the negative score {score}"),
-            Self::MissingScores { known, needed } => write!(
-                f,
-                "the first promotion compares all {needed} instances, but only {known} of them are ready with a score \
-                 (`switchover --force` accepts the loss of the other data)"
-            ),
+            Self::MissingScore(node) => {
+                let node = node.as_ref().map_or("an absent instance", NodeName::as_str);
+                write!(
+                    f,
+                    "the first promotion needs the score of {node} (`switchover --force` accepts the loss of its data)"
+                )
+            }
             Self::TooFewReplicas { ready, needed } => {
                 write!(
                     f,

@@ -45,6 +45,7 @@ pub(super) struct RunningElection {
 impl Primary {
     /// Ends the elections whose promotion has begun, and the switchovers that have had their attempt. Runs before placement.
     pub(super) fn end_elections(&mut self, now: Instant) {
+        self.update_attempts();
         for (replicas, mut election) in core::mem::take(&mut self.roles.elections) {
             let candidate = self.replica(&replicas, &election.order.candidate);
             let is_used = candidate.is_some_and(|state| state.used_election == election.order.id);

@@ -265,19 +265,20 @@ impl Primary {
             return None;
         }
         let service = self.catalog.services.get(replicas)?;
+        let placed = Vec::from_iter(of_service(&self.placement.units, replicas).map(|(_, node)| node));
         let needed = if let Count::Exactly(count) = service.placement.count {
             count as usize
         } else {
-            let placed = of_service(&self.placement.units, replicas).map(|(_, node)| node);
             let drained = self
                 .members
                 .iter()
                 .filter(|(node, member)| member.host.runs_services && self.catalog.drained.contains_key(*node));
             let recorded = self.recorded_nodes(replicas);
-            let nodes = placed.chain(drained.map(|(node, _)| node)).chain(recorded.keys());
+            let nodes = placed.iter().copied().chain(drained.map(|(node, _)| node)).chain(recorded.keys());
             nodes.filter(|node| self.is_selected(service, node)).collect::<BTreeSet<_>>().len()
         };
-        (ready.len() < needed).then_some(Obstacle::MissingScores { known: ready.len(), needed })
+        let missing = placed.into_iter().find(|node| !ready.contains(node));
+        (ready.len() < needed).then(|| Obstacle::MissingScore(missing.cloned()))
     }
 
     /// Returns whether the service was removed since its last promotion, so that any replica may have run alone.

@@ -18,8 +18,9 @@ use alloc::{
 };
 
 use super::{
-    Primary, elections::RunningElection, handover::FailedHandover, handover_records::HandoverRecord,
-    in_sync::InSyncSet, lag::LagTargets, resync::SyncStates, stalls::ProgressMap, switchover::RunningSwitchover,
+    Primary, attempts::Attempts, elections::RunningElection, handover::FailedHandover,
+    handover_records::HandoverRecord, in_sync::InSyncSet, lag::LagTargets, resync::SyncStates, stalls::ProgressMap,
+    switchover::RunningSwitchover,
 };
 use crate::{
     database::attributes::{Attribute, AttributeKey},
@@ -42,6 +43,8 @@ pub(super) struct Roles {
     pub(super) elections: BTreeMap<ServiceName, RunningElection>,
     /// Number of elections in this grant.
     pub(super) election_count: u64,
+    /// The attempts to promote each service of replicas.
+    pub(super) attempts: BTreeMap<ServiceName, Attempts>,
     pub(super) switchovers: BTreeMap<Slot, RunningSwitchover>,
     /// The last promoted node of each role, with its last score.
     pub(super) last_holders: BTreeMap<ServiceName, (NodeName, i64)>,
@@ -174,6 +177,7 @@ impl Primary {
         self.add_successor_facts(facts);
         self.add_suspension_facts(facts);
         self.add_data_facts(facts);
+        self.add_attempt_facts(facts);
         for (role, replicas, rules) in self.all_roles() {
             let eligibility = self.eligibility(&role.name, replicas, rules).into_iter();
             facts.eligibility.extend(eligibility.map(|(node, fitness)| ((role.name.clone(), node), fitness)));

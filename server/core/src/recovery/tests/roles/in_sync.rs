@@ -347,7 +347,10 @@ fn operator_can_force_the_first_promotion() {
     let request =
         |is_forced| Directive::SwitchOver(Switchover { service: name("db"), from: None, to: None, is_forced });
     let refusal = cluster.direct(request(false));
-    assert!(matches!(&refusal, Err(DirectiveError::RoleObstacle(text)) if text.contains("only 2")), "{refusal:?}");
+    assert!(
+        matches!(&refusal, Err(DirectiveError::RoleObstacle(text)) if text.contains("the score of n1")),
+        "{refusal:?}"
+    );
     cluster.direct(request(true)).unwrap();
     cluster.run_with_scores([FAILS, 7, 5], 10);
     assert_eq!(cluster.take_promotions(), ["n2"]);

@@ -391,3 +391,25 @@ fn u9_plan_of_a_switchover_has_the_role_that_must_make_room() {
     assert!(plan.changes.iter().any(|change| change.slot.service == name("other").role()), "{plan:?}");
     assert!(plan.changes.iter().all(|change| change.to.is_some()), "{plan:?}");
 }
+
+#[test]
+fn replica_that_its_promotion_has_killed_loses_a_tie() {
+    for (score_of_n3, second) in [(9, "n3"), (8, "n2")] {
+        let mut database = database_with_min_ready(2);
+        let Promotion::Replicas(role) = &mut database.promotion else { panic!("it has a role") };
+        Arc::make_mut(role).placement.preferred = vec![node("n1"), node("n2")];
+        let mut cluster = Cluster::new(&NODES, vec![database]);
+        cluster.start_in_sync([9, 9, score_of_n3]);
+        cluster.hangs.insert((node("n2"), "db:promoted".into()));
+        cluster.kill_node("n1");
+        cluster.run_transition();
+        let is_tried = (0..30).any(|_| {
+            cluster.run_with_scores([9, 9, score_of_n3], 1);
+            cluster.take_promotions().contains(&"n2".into())
+        });
+        assert!(is_tried);
+        cluster.end_process(&node("n2"), &cluster.replica_on("n2").unwrap(), "killed");
+        cluster.run_with_scores([9, 9, score_of_n3], 10);
+        assert_eq!(cluster.take_promotions().first().map(String::as_str), Some(second));
+    }
+}
