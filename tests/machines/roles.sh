@@ -424,6 +424,26 @@ database_test_redis_agent_survives_a_rewrite_of_its_settings_and_leaves_a_primar
   await promoted_on db "n[^${old#n}]"
 }
 
+database_test_redis_keeps_replicated_writes_while_all_disks_are_full() {
+  local node old
+  install_redis_role
+  own_folder /var/lib/redis redis
+  for node in n1 n2 n3; do mount -t tmpfs -o size=4m none "$R/$node.disk/var/lib/redis"; done
+  name_machines
+  start_cluster
+  sed -n '/test: file redis.toml/,/^min_ready/p' "$HERE/../../docs/guides/promoted-roles.md" | sed "1,2d; s,redis-role,$R/&," | apply
+  await is '[.recovery.replicas[] | select(.score and (.out_of_sync | not))] | length == 3' recovery
+  old=$(promoted_node)
+  await says 'state=online.*state=online' on "$old" sh -c 'redis-cli info replication | xargs'
+  for node in n1 n2 n3; do await says 'aof_rewrite_in_progress:0.*aof_rewrite_scheduled:0' on "$node" sh -c 'redis-cli info persistence | xargs'; done
+  for node in n1 n2 n3; do not cp /dev/zero "$R/$node.disk/var/lib/redis/filler"; done
+  printf 'set key %020000d\nwait 2 9000\n' 1 | says '^2$' on "$old" redis-cli
+  await is '[.recovery.replicas[] | select(.score == -1 and (.promoted | not))] | length == 3' recovery
+  rm "$R"/n?.disk/var/lib/redis/filler
+  await promoted_on redis .
+  await says '^20000$' on "$(promoted_node)" redis-cli strlen key
+}
+
 database_test_redis_script_stamps_only_its_primary() {
   local score
   role() { on n1 sh "$R/redis-role" "$1"; }
