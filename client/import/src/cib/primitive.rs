@@ -199,7 +199,7 @@ fn read_meta(name: &str, value: &str, pair: &Element, to: &mut Service) {
         ("priority", ..) => pair.change("if apart leaves too few nodes, level and name decide"),
         ("description", ..) => pair.change("not needed: it is a comment"),
         _ if name.starts_with("remote-") || name.starts_with("container") => pair.refuse("there are no guest nodes"),
-        _ if is_listed(CONTAINER_KEYS, name) => pair.change("not needed: only a group or a clone reads it"),
+        _ if is_listed(CONTAINER_KEYS, name) => pair.take_unused("no effect: only a group or a clone reads it"),
         _ => pair.refuse("Quorate has no such meta attribute, or not this value"),
     }
 }

@@ -36,6 +36,14 @@ fn own_values_come_before_template_and_defaults() {
 }
 
 #[test]
+fn default_that_a_clone_uses_is_reported_with_its_effect() {
+    let defaults = format!("<rsc_defaults>{}</rsc_defaults>", set("meta_attributes", "promoted-max=2"));
+    let import = cluster(&format!("<master id='m'>{}</master>{}", primitive("a", ""), primitive("b", "")), &defaults);
+    assert_eq!(key(&import, "a.promoted.count"), "2");
+    assert!(text(&import, "report.txt").contains("promoted-max: promoted.count"), "{}", text(&import, "report.txt"));
+}
+
+#[test]
 fn refused_or_stopped_member_is_commented_out_with_its_successors() {
     for content in [
         set("meta_attributes", "target-role=Stopped"),
