@@ -66,6 +66,7 @@ test_manual_failover_outlasts_a_power_failure() {
   for state in off on; do power n1 $state && power n2 $state; done
   has_not_moved
   exits 10 'an operator must confirm' q service why r
+  says 'fails over by hand' q service list
   says 'r/0 .*may still run on n3' q service apply - --prune --dry-run <<<"services.other.command = ['true']"
   q free _quorate/services/r/0 --yes
   await runs_on r 'n[12]'
