@@ -69,7 +69,9 @@ impl World {
         if !role.slot.service.is_role() || role.stop_ordered {
             return;
         }
-        let is_orderly = within >= role.service.stop_timeout && role.ready && !role.is_stopping;
+        // No `demote` runs on a replica that has ended.
+        let has_replica = self.replica_process(host).is_some();
+        let is_orderly = within >= role.service.stop_timeout && role.ready && !role.is_stopping && has_replica;
         let is_cluster_wide = self.roles.is_calm && self.roles.max_count == 1;
         let depends = |other: usize, process: &Process| {
             process.service.requires.contains(&role.slot.service)
