@@ -29,6 +29,7 @@ pub mod check;
 mod end;
 mod event;
 mod exit;
+mod exit_reason;
 pub mod file_limit;
 mod folder;
 mod groups;

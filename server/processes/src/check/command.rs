@@ -10,6 +10,7 @@ use crate::{
     account::Account,
     call::{GroupGuard, read_tail, wait_with_pipes},
     exit::Exit,
+    exit_reason::parse_exit_reason,
     groups::with_groups,
     program::{LANG, PATH},
 };
@@ -54,8 +55,7 @@ pub(super) async fn probe(argv: &[String], run_as: Option<&RunAs>) -> Result<(),
 
 /// Returns the last reason that a command has marked as one, after a colon. Other output may hold secrets.
 fn reason_suffix(stderr: &[u8]) -> String {
-    let text = String::from_utf8_lossy(stderr);
-    let reason = text.lines().rev().find_map(|line| line.strip_prefix("ocf-exit-reason:"));
+    let reason = stderr.rsplit(|byte| *byte == b'\n').find_map(parse_exit_reason);
     reason.map(|reason| format!(": {reason:.MAX_REASON_CHARS$}")).unwrap_or_default()
 }
 
@@ -71,4 +71,15 @@ fn switch_account(command: &mut Command, run_as: &RunAs) -> Result<Account, Chec
     command.envs(&run_as.variables);
     account.apply(command.as_std_mut());
     Ok(account)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn last_reason_is_reported_without_its_password() {
+        let stderr = b"ocf-exit-reason:first\nocf-exit-reason:no login with password=a\nother output\n";
+        assert_eq!(reason_suffix(stderr), ": no login with password=...");
+    }
 }
