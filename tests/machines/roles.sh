@@ -942,6 +942,7 @@ test_replica_that_has_missed_writes_waits_for_the_lost_primary() {
   echo 2 >"$R/n2.data"
   await says 'scores: n2 2$' q service why db
   q undrain n1
+  await says 'scores: .*n1 1' q service why db
   await says 'cannot fail over until n1 has caught up' q status
   exits 0 'n1 is out of sync' q service switchover db --dry-run
   lose n2
