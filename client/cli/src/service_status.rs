@@ -124,6 +124,11 @@ impl<'a> ServiceStatus<'a> {
         name_of(self.defined)
     }
 
+    /// Returns whether the service fails over only by hand.
+    pub fn has_manual_failover(&self) -> bool {
+        self.defined.service.as_ref().is_some_and(|service| service.failover() == v1::Failover::Manual)
+    }
+
     /// Whether all wanted instances run, and enough of them are promoted.
     pub fn is_running(&self) -> bool {
         self.has_all_instances() && self.role.as_ref().is_none_or(RoleStatus::is_complete)

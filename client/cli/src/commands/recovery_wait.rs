@@ -1,6 +1,7 @@
 //! Waits until recovery is complete and services stay up, and prints the progress.
 
 mod goal;
+mod switchover;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime};
@@ -10,6 +11,7 @@ use quorate::v1::{self, RecoveryStage, watch_recovery_response::Message};
 use tokio::time::{Instant, timeout, timeout_at};
 
 pub use self::goal::{RecoveryGoal, ServiceSet, ready_services};
+pub use self::switchover::Switchover;
 use crate::app::App;
 use crate::args::RecoveryWaitArgs;
 use crate::failure::Failure;
@@ -83,8 +85,8 @@ async fn await_goal(
         let chain = group_chain(services.clone());
         let members = services.filter(|service| chain(&service.name).contains(&moved));
         goal.group = members.map(|service| service.name.clone()).collect();
-    } else if goal.target.is_some() {
-        goal.find_dependents(&app.client.services().await?.services);
+    } else if let Some(switchover) = &mut goal.switchover {
+        switchover.find_dependents(&app.client.services().await?.services);
     }
     if goal.decided.is_some()
         && let Some(blocker) = blocking_maintenance(app, &goal).await?
@@ -172,10 +174,12 @@ async fn watch(
                 if !changes.is_empty() || recovery.replicas.is_empty() {
                     remind_at = Instant::now() + REMINDER_INTERVAL;
                 }
-                if let Some(outcome) = goal.lost_switchover(&recovery) {
-                    return Err(Failure::NotRecovered(outcome));
+                if let Some(switchover) = &mut goal.switchover {
+                    if let Some(outcome) = switchover.failure(&recovery) {
+                        return Err(Failure::NotRecovered(outcome));
+                    }
+                    switchover.note_lag(&recovery);
                 }
-                goal.note_lag(&recovery);
                 if let Some(halt) = goal.stall_reason(&recovery) {
                     return Err(Failure::ServiceDown(halt));
                 }

@@ -2,7 +2,7 @@
 
 use quorate::v1;
 
-use super::recovery_wait::{RecoveryGoal, ServiceSet, await_recovery, check_still_running, ready_services};
+use super::recovery_wait::{RecoveryGoal, ServiceSet, Switchover, await_recovery, check_still_running, ready_services};
 use super::services::recovery_hint;
 use crate::app::App;
 use crate::args::SwitchoverArgs;
@@ -27,8 +27,7 @@ pub async fn run(mut app: App, args: SwitchoverArgs) -> Result<(), Failure> {
     let role = role_name(service);
     // A switchover is not stored, so it has no revision.
     let goal = RecoveryGoal::after(0, ServiceSet::Named(vec![service]))
-        .promoted(&role, &response.to_node, &before)
-        .forced(force)
+        .promoted(Switchover::new(&role, &response.to_node, &before, force))
         .restarted(&ready_before);
     let recovery = await_recovery(&app, follow, goal).await?;
     let is_change = response.from_node != response.to_node;

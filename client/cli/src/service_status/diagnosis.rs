@@ -135,7 +135,7 @@ fn add_causes<'a>(
     // An instance that runs on with its earlier definition usually waits for one that fails.
     unready.sort_by_key(|entry| entry.state() == InstanceState::Ready);
     diagnosis.causes.extend(unready.into_iter().map(|entry| instance_cause(entry, status)));
-    let is_manual = status.defined.service.as_ref().is_some_and(|entry| entry.failover() == v1::Failover::Manual);
+    let is_manual = status.has_manual_failover();
     let claiming = status.instances.iter().filter(|entry| is_manual && entry.state() == InstanceState::Claiming);
     diagnosis.advice.extend(claiming.map(|entry| format!("quorate free _quorate/services/{name}/{}", entry.instance)));
     for node in status.unfenced.iter().filter(|_| !is_manual) {

@@ -24,7 +24,6 @@ pub fn list(services: &Services, paint: Paint) -> String {
         let nodes = entry.nodes().into_iter().map(mark).collect::<Vec<_>>().join(", ");
         let blocked = entry.blocked_by.join(", ");
         let unattended = entry.instances.iter().find(|entry| entry.unattended && !entry.wanted);
-        let is_manual = entry.defined.service.as_ref().is_some_and(|of| of.failover() == v1::Failover::Manual);
         let note = match entry.defined.intent() {
             _ if let Some(unattended) = unattended => {
                 format!("still runs on {} until its maintenance ends", unattended.node_name)
@@ -35,7 +34,7 @@ pub fn list(services: &Services, paint: Paint) -> String {
             _ if let Some(stuck) = entry.other_failed_stops.first() => {
                 format!("still runs on {}, where {} fails to stop", stuck.node_name, stuck.service)
             }
-            _ if let Some(lost) = entry.unfenced.first().filter(|_| is_manual) => {
+            _ if let Some(lost) = entry.unfenced.first().filter(|_| entry.has_manual_failover()) => {
                 format!(
                     "may run on {}, and fails over by hand: see `quorate service why {}`",
                     lost.node_name,

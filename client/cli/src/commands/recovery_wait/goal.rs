@@ -1,14 +1,13 @@
 //! The condition that ends a wait for recovery, and the reasons why it does not hold.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use quorate::v1::{self, InstanceState, RecoveryStage};
 
+use super::switchover::Switchover;
 use crate::args::ScopeArgs;
 use crate::formatting::{escape, plural};
-use crate::service_status::{
-    describe_failed_stop, describe_obstacles, has_unrecorded_end, is_role, role_name, without_role,
-};
+use crate::service_status::{describe_failed_stop, describe_obstacles, has_unrecorded_end, is_role, without_role};
 use crate::text::recovery as text;
 
 /// The conditions that end a wait, besides a complete recovery.
@@ -22,14 +21,8 @@ pub struct RecoveryGoal<'a> {
     drained: Option<&'a str>,
     /// An instance that must be ready on a given node. Without a number, any instance of the service will do.
     pub(super) target: Option<(&'a str, Option<u32>, &'a str)>,
-    /// The tokens of the target's role before a switchover. Any other token belongs to a later promotion.
-    former_tokens: Vec<v1::Token>,
-    /// Whether no lag can make the switchover fail: it is forced, or the promotion of its target has begun.
-    is_lag_accepted: bool,
-    /// The scores of the target and of a better replica, in the last state before the outcome.
-    lag: Option<String>,
-    /// The role of a switchover, and the services that depend on it.
-    dependents: BTreeSet<String>,
+    /// The switchover whose role is the target.
+    pub(super) switchover: Option<Switchover<'a>>,
     /// The scope of a maintenance. Each ready instance in it must run on without its agent.
     pub(super) unattended: Option<&'a ScopeArgs>,
     /// The services with a ticket, which maintenance does not cover.
@@ -83,32 +76,9 @@ impl<'a> RecoveryGoal<'a> {
         Self { target: Some((service, Some(instance), node)), ..self }
     }
 
-    /// Adds the condition that a node has a role. `before` is the state before the switchover.
-    pub fn promoted(self, role: &'a str, node: &'a str, before: &v1::Recovery) -> Self {
-        let former_tokens = promotions(before, role).filter_map(|instance| instance.token).collect();
-        Self { target: Some((role, None, node)), former_tokens, ..self }
-    }
-
-    /// Notes whether the switchover is forced.
-    pub fn forced(self, is_forced: bool) -> Self {
-        Self { is_lag_accepted: is_forced, ..self }
-    }
-
-    /// Notes the dependents of a switchover's role. The wait then ends with them, even if other services still start.
-    pub(super) fn find_dependents(&mut self, services: &[v1::DefinedService]) {
-        let Some((role, None, _)) = self.target else { return };
-        let mut dependents = BTreeMap::<&str, Vec<&str>>::new();
-        for service in services.iter().filter_map(|defined| defined.service.as_ref()) {
-            for name in service.requires.iter().chain(service.placement.iter().map(|placement| &placement.with)) {
-                dependents.entry(name).or_default().push(&service.name);
-            }
-        }
-        let mut pending = vec![role.to_owned()];
-        while let Some(name) = pending.pop() {
-            let next = dependents.remove(name.as_str()).unwrap_or_default();
-            pending.extend(next.into_iter().flat_map(|service| [service.to_owned(), role_name(service)]));
-            self.dependents.insert(name);
-        }
+    /// Adds the condition that the target of a switchover has the role.
+    pub fn promoted(self, switchover: Switchover<'a>) -> Self {
+        Self { target: Some((switchover.role, None, switchover.node)), switchover: Some(switchover), ..self }
     }
 
     /// Adds the condition that none of these services is about to start.
@@ -181,9 +151,9 @@ impl<'a> RecoveryGoal<'a> {
 
     /// Whether the role of a switchover and all its dependents are ready, while recovery waits for other services.
     fn are_dependents_ready(&self, recovery: &v1::Recovery) -> bool {
-        let mut instances = recovery.instances.iter().filter(|entry| self.dependents.contains(&entry.service));
-        !self.dependents.is_empty()
-            && recovery.stage() == RecoveryStage::Level
+        let Some(switchover) = &self.switchover else { return false };
+        let mut instances = recovery.instances.iter().filter(|entry| switchover.affects(&entry.service));
+        recovery.stage() == RecoveryStage::Level
             && !self.has_missing_service(recovery)
             && instances.all(|entry| entry.wanted && entry.state() == InstanceState::Ready)
     }
@@ -201,7 +171,7 @@ impl<'a> RecoveryGoal<'a> {
         let restarts = instance.wanted
             && matches!(instance.state(), InstanceState::Claiming | InstanceState::Starting | InstanceState::Backoff)
             && instance.tries > 0
-            && (self.dependents.is_empty() || self.dependents.contains(&instance.service))
+            && self.switchover.as_ref().is_none_or(|switchover| switchover.affects(&instance.service))
             && self.ready_before.is_some_and(|services| services.contains(&instance.service));
         let is_target = |(_, _, node)| instance.node_name == node && self.group.contains(&instance.service);
         restarts
@@ -270,39 +240,6 @@ impl<'a> RecoveryGoal<'a> {
                 |entry| format!("a stop: {}", escape(&describe_failed_stop(entry))),
             ),
         }
-    }
-
-    /// Notes whether the target of a switchover lags behind another unpromoted replica.
-    pub(super) fn note_lag(&mut self, recovery: &v1::Recovery) {
-        let Some((role, None, node)) = self.target else { return };
-        self.is_lag_accepted |= recovery
-            .instances
-            .iter()
-            .any(|entry| entry.service == role && entry.node_name == node && entry.state() == InstanceState::Starting);
-        let replicas = recovery.replicas.iter().filter(|entry| entry.service == without_role(role) && !entry.promoted);
-        let own = replicas.clone().find(|replica| replica.node_name == node).and_then(|replica| replica.score);
-        let best = replicas.filter_map(|replica| Some((replica.score?, &replica.node_name))).max();
-        let lag = own.zip(best).filter(|(own, (best, _))| own < best && !self.is_lag_accepted);
-        self.lag = lag.map(|(own, (best, other))| format!("its score was {own}, and that of {other} was {best}"));
-    }
-
-    /// Describes the outcome of a switchover, if a later promotion has given the role to another node than the target.
-    pub(super) fn lost_switchover(&self, recovery: &v1::Recovery) -> Option<String> {
-        let (role, None, node) = self.target? else { return None };
-        if recovery.instances.iter().any(|entry| entry.service == role && entry.node_name == node && entry.wanted) {
-            return None;
-        }
-        let is_new = |entry: &&v1::ServiceInstance| entry.token.is_some_and(|new| !self.former_tokens.contains(&new));
-        let winner = &promotions(recovery, role).find(is_new)?.node_name;
-        let is_failure = |entry: &&v1::ServiceInstance| {
-            without_role(&entry.service) == without_role(role) && entry.node_name == node && has_failed(entry)
-        };
-        let cause = match (recovery.instances.iter().find(is_failure), &self.lag) {
-            (Some(failure), _) => format!("which has failed: {}", failure.reason),
-            (None, Some(lag)) => format!("which has not caught up: {lag}"),
-            (None, None) => "because of a failure or a new epoch; see `quorate history --last 10`".to_owned(),
-        };
-        (winner != node).then(|| escape(&format!("{winner} was promoted instead of {node}, {cause}")))
     }
 
     /// Describes the outcome of a move, if recovery is complete and the instance is not on its target.
@@ -444,11 +381,6 @@ impl<'a> RecoveryGoal<'a> {
     }
 }
 
-/// Returns the promoted instances of a role.
-fn promotions<'r>(recovery: &'r v1::Recovery, role: &'r str) -> impl Iterator<Item = &'r v1::ServiceInstance> {
-    recovery.instances.iter().filter(move |entry| entry.service == role && entry.state() == InstanceState::Ready)
-}
-
 /// Returns whether a selected service waits for a fencing proof that needs no operator.
 fn awaits_fencing(recovery: &v1::Recovery, selects: impl Fn(&str) -> bool) -> bool {
     let pending = recovery.fencing.iter().filter(|node| node.stage() == v1::FenceStage::Pending);
@@ -463,7 +395,7 @@ fn is_transient(state: InstanceState) -> bool {
     )
 }
 
-fn has_failed(instance: &v1::ServiceInstance) -> bool {
+pub(super) fn has_failed(instance: &v1::ServiceInstance) -> bool {
     instance.state() == InstanceState::Failed
 }
 
@@ -532,8 +464,9 @@ pub(super) mod tests {
             service: Some(v1::Service { name: name.into(), requires: vec![requires.into()], ..<_>::default() }),
             ..<_>::default()
         };
-        let mut goal = RecoveryGoal::default().promoted("db:promoted", "n2", &<_>::default());
-        goal.find_dependents(&[service("vip", "db:promoted"), service("web", "vip"), service("reader", "db")]);
+        let mut switchover = Switchover::new("db:promoted", "n2", &<_>::default(), false);
+        switchover.find_dependents(&[service("vip", "db:promoted"), service("web", "vip"), service("reader", "db")]);
+        let goal = RecoveryGoal::default().promoted(switchover);
         let is_reached = |starting: &str, node: &str| {
             let mut recovery = recovery_at(RecoveryStage::Level, node);
             let instance = |name: &str| {
@@ -584,7 +517,8 @@ pub(super) mod tests {
         let services = [v1::DefinedService { service: Some(service), ..<_>::default() }];
         let goal = |names| RecoveryGoal::after(7, ServiceSet::Named(names));
         assert!(goal(vec!["db"]).concerns_only_tickets(&services));
-        assert!(goal(vec![]).promoted("db:promoted", "n2", &<_>::default()).concerns_only_tickets(&services));
+        let switchover = Switchover::new("db:promoted", "n2", &<_>::default(), false);
+        assert!(goal(vec![]).promoted(switchover).concerns_only_tickets(&services));
         assert!(!goal(vec!["db", "web"]).concerns_only_tickets(&services));
     }
 
