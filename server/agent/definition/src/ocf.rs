@@ -161,13 +161,16 @@ pub fn environment(
         ];
         variables.extend(clone.map(|(name, value)| (format!("OCF_RESKEY_CRM_meta_{name}"), value)));
     }
-    for (name, value) in &agent.parameters {
-        if !is_parameter_name(name) {
-            return Err(("ocf.parameters", format!("{name:?} is not a valid parameter name")));
-        }
-        variables.insert(format!("OCF_RESKEY_{name}"), value.clone());
+    if let Some(name) = agent.parameters.keys().find(|name| !is_parameter_name(name)) {
+        return Err(("ocf.parameters", format!("{name:?} is not a valid parameter name")));
     }
+    variables.extend(parameter_variables(agent));
     Ok(variables)
+}
+
+/// Returns the variables that carry the parameters of a resource agent.
+pub(super) fn parameter_variables(agent: &v1::OcfAgent) -> impl Iterator<Item = (String, String)> {
+    agent.parameters.iter().map(|(name, value)| (format!("OCF_RESKEY_{name}"), value.clone()))
 }
 
 #[cfg(test)]

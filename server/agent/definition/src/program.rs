@@ -210,7 +210,7 @@ pub fn checks(from: &v1::Service) -> Result<ServiceChecks, FieldError> {
             match readiness.kind.as_ref().ok_or(("readiness", "is missing".to_owned()))? {
                 readiness::Kind::Notify(v1::NotifyReadiness {}) => ReadyCondition::Reported,
                 readiness::Kind::Check(check) => {
-                    let (check, timeout) = parse_check("readiness.check", check, check_credentials(from))?;
+                    let (check, timeout) = parse_check("readiness.check", check, check_environment(from))?;
                     ReadyCondition::Check(check, timeout, period)
                 }
             }
@@ -220,7 +220,7 @@ pub fn checks(from: &v1::Service) -> Result<ServiceChecks, FieldError> {
     let health = checked.map(|(health, check)| {
         let period = duration_or("health.interval", health.interval.as_ref(), Duration::from_secs(5))?;
         check_range("health.interval", period, Duration::from_secs(3600))?;
-        let (check, timeout) = parse_check("health.check", check, check_credentials(from))?;
+        let (check, timeout) = parse_check("health.check", check, check_environment(from))?;
         Ok::<_, FieldError>((check, timeout, period, if health.failures == 0 { 3 } else { health.failures }))
     });
     let monitor_failures = monitor_settings(from).map_or(1, |health| health.failures.max(1));
@@ -285,12 +285,11 @@ pub fn unprivileged_user(from: &v1::Service) -> Option<&str> {
     (!program.user.is_empty() && program.group.is_empty() && from.secrets.is_empty()).then_some(&program.user)
 }
 
-/// Returns the user and group for a service's check commands: those of the service itself. With a role, the checks of a
+/// Returns the account and variables for a service's check commands: those of the service itself. With a role, the checks of a
 /// resource agent get its parameters, like the other commands of that role.
-fn check_credentials(from: &v1::Service) -> Option<RunAs> {
+fn check_environment(from: &v1::Service) -> Option<RunAs> {
     if let (Some(Kind::Ocf(agent)), Some(_)) = (&from.kind, &from.promoted) {
-        let variables = agent.parameters.iter().map(|(name, value)| (format!("OCF_RESKEY_{name}"), value.clone()));
-        return Some(RunAs { variables: variables.collect(), ..RunAs::default() });
+        return Some(RunAs { variables: ocf::parameter_variables(agent).collect(), ..RunAs::default() });
     }
     let Some(Kind::Program(program) | Kind::Task(program)) = &from.kind else { return None };
     let (user, group) = (non_empty(&program.user), non_empty(&program.group));

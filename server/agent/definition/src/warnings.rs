@@ -189,10 +189,16 @@ mod tests {
             let service = v1::Service {
                 kind: Some(Kind::Ocf(agent)),
                 placement: Some(v1::Placement { count: Some(Count::Instances(instances)), ..<_>::default() }),
-                promoted: Some(v1::Promotion { min_ready, score: vec!["score".into()], ..<_>::default() }),
+                health: Some(v1::HealthCheck { check: Some(<_>::default()), ..<_>::default() }),
+                promoted: Some(v1::Promotion {
+                    min_ready,
+                    score: vec!["score".into()],
+                    pre_start: vec!["pg-rewind".into()],
+                    ..<_>::default()
+                }),
                 ..<_>::default()
             };
-            min_ready_warning(&service).unwrap_or_default()
+            warnings(&service).concat()
         };
         assert!(warning(2, 2).contains("cannot fail over"));
         assert!(warning(3, 0).contains("min_ready = 2"));

@@ -27,6 +27,13 @@ impl RecoveryRpc {
         Ok(Vec::from_iter(voters.chain(members).collect::<BTreeSet<_>>()))
     }
 
+    /// Returns the recent nodes that are not in the view.
+    async fn absent_nodes(&self, database: &Database) -> Result<Vec<NodeName>, ApiError> {
+        let (mut nodes, view) = (self.recent_nodes(database).await?, self.0.handle.view().view);
+        nodes.retain(|name| view.as_ref().is_some_and(|view| view.member(name).is_none()));
+        Ok(nodes)
+    }
+
     /// Returns a warning for each changed service that prefers a node which the cluster does not know, as after a typing error.
     pub(super) async fn check_preferred_nodes(
         &self,
@@ -64,10 +71,13 @@ impl RecoveryRpc {
                 && has_score(service)
                 && database.rules.catalog.services.get(&service.name).is_none_or(|old| !has_score(old))
         };
-        for service in after.services.values().filter(is_first) {
-            let (nodes, view) = (self.recent_nodes(database).await?, self.0.handle.view().view);
-            let is_absent = |name| view.as_ref().is_some_and(|view| view.member(name).is_none());
-            let absent = format_names(nodes.iter().filter(|name| service.placement.allows(name) && is_absent(name)));
+        let services = Vec::from_iter(after.services.values().filter(is_first));
+        if services.is_empty() {
+            return Ok(());
+        }
+        let nodes = self.absent_nodes(database).await?;
+        for service in services {
+            let absent = format_names(nodes.iter().filter(|name| service.placement.allows(name)));
             if !absent.is_empty() {
                 return Err(ApiError::ServiceInvalid(format!(
                     "service {}: its first promotion cannot compare the data on absent nodes: {absent}; bring them back, evict those that are gone for good, or set placement.instances",
@@ -120,9 +130,7 @@ impl RecoveryRpc {
         if new.is_none() && newly_fenced.is_none() {
             return Ok(Vec::new());
         }
-        let (nodes, view) = (self.recent_nodes(database).await?, self.0.handle.view().view);
-        let is_absent = |name| view.as_ref().is_some_and(|view| view.member(name).is_none());
-        let absent = format_names(nodes.iter().filter(|name| is_absent(name)));
+        let absent = format_names(self.absent_nodes(database).await?.iter());
         if absent.is_empty() {
             return Ok(Vec::new());
         }
@@ -338,12 +346,7 @@ pub(super) fn undemoted_primary_warning(_: &Catalog, after: &Catalog, service: &
 pub(super) fn replica_warning(_: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
     let with = service.placement.with.as_ref().filter(|_| service.is_single())?;
     let (name, role) = (&service.name, &after.services.get(with)?.role()?.name);
-    let follows_role = |other: &Arc<Service>| after.group_chain(other).any(|member| member.name == *role);
-    let is_intended = service
-        .placement
-        .apart
-        .iter()
-        .any(|other| other == role || after.services.get(other).is_some_and(follows_role));
+    let is_intended = service.placement.apart.iter().any(|other| after.is_same_or_later_member(other, role));
     (!is_intended).then(|| {
         format!("service {name} runs with any instance of {with}: write with = \"{role}\" to follow the promoted one")
     })
