@@ -58,7 +58,7 @@ impl ReplicaTask {
 
 impl Replica {
     async fn run(mut self, mut orders: mpsc::UnboundedReceiver<ReplicaOrder>, mut is_ready: bool) {
-        let (mut interval, mut checked_at) = (None, Instant::now());
+        let (mut interval, mut checked_at, mut is_outdated) = (None, Instant::now(), false);
         let (mut reported_failure, mut backlog) = (None, VecDeque::new());
         loop {
             let failure = [(Action::Score, "score"), (Action::CheckRole, "is_promoted")]
@@ -68,11 +68,12 @@ impl Replica {
                 self.unit.report(ProcessEventKind::CheckFailure(failure.clone().unwrap_or_default())).await;
                 reported_failure = failure;
             }
+            let pause = interval.filter(|_| !is_outdated).unwrap_or_default();
             let order = tokio::select! {
                 order = next_order(&mut orders, &mut backlog) => order,
-                () = sleep_until(checked_at + interval.unwrap_or_default()), if is_ready && interval.is_some() => {
+                () = sleep_until(checked_at + pause), if is_ready && interval.is_some() => {
                     self.check().await;
-                    checked_at = Instant::now();
+                    (checked_at, is_outdated) = (Instant::now(), false);
                     continue;
                 }
             };
@@ -92,9 +93,7 @@ impl Replica {
                     }
                     self.unit.report(ProcessEventKind::Notified).await;
                     // `follow` may have begun to replace the data, so the last score is outdated.
-                    if notification.is_done && !self.unit.service.safeguards.is_resource {
-                        checked_at = checked_at.checked_sub(interval.unwrap_or_default()).unwrap_or(checked_at);
-                    }
+                    is_outdated |= notification.is_done && !self.unit.service.safeguards.is_resource;
                 }
                 Some(ReplicaOrder::CancelNotification) => {}
                 Some(ReplicaOrder::Demote) => match self.execute(Action::Correct, BTreeMap::new()).await {
