@@ -438,7 +438,7 @@ database_test_redis_keeps_replicated_writes_while_all_disks_are_full() {
   for node in n1 n2 n3; do await says 'aof_rewrite_in_progress:0.*aof_rewrite_scheduled:0' on "$node" sh -c 'redis-cli info persistence | xargs'; done
   for node in n1 n2 n3; do not cp /dev/zero "$R/$node.disk/var/lib/redis/filler"; done
   printf 'set key %020000d\nwait 2 9000\n' 1 | says '^2$' on "$old" redis-cli
-  await is '[.recovery.replicas[] | select(.score == -1 and (.promoted | not))] | length == 3' recovery
+  await is '[.recovery.replicas[] | select(.score == "-1" and (.promoted | not))] | length == 3' recovery
   rm "$R"/n?.disk/var/lib/redis/filler
   await promoted_on redis .
   await says '^20000$' on "$(promoted_node)" redis-cli strlen key
@@ -921,7 +921,7 @@ END
     max_lag = '1h'"
   await in_sync db n1 n2 n3
   date +%s >"$R/slow" && mv "$R/slow" "$R/$first.slow"
-  await is "[.recovery.replicas[].score] | max - min > 5000" recovery
+  await is "[.recovery.replicas[].score | tonumber] | max - min > 5000" recovery
   q upgrade --all --run --yes --wait=5m &>"$R/upgrade" &
   await grep 'still waiting: 2 of 3 instances of db are in sync' "$R/upgrade"
   not grep "$second goes into maintenance" "$R/upgrade"

@@ -14,7 +14,8 @@ objects! {
         service: String,
         node_name: String,
         promoted: bool,
-        score: Option<i64>,
+        /// The score as text, since jq and JavaScript round numbers above 2^53.
+        score: Option<String> = replica.score.map(|score| score.to_string()),
         stalled: bool,
         out_of_sync: bool,
         /// The token of the role, while the instance is promoted.

@@ -74,7 +74,7 @@ async fn role_is_shown_with_its_token_and_scores() {
     let list = json(&endpoints, "service list").await;
     let (db, web) = (&list["services"][0], &list["services"][1]);
     assert_eq!((&db["promoted_nodes"], &web["promoted_nodes"]), (&json!(["n1"]), &json!([])));
-    let standby = json!({"service": "db", "node_name": "n2", "promoted": false, "score": 60, "stalled": false, "out_of_sync": false, "token": null});
+    let standby = json!({"service": "db", "node_name": "n2", "promoted": false, "score": "60", "stalled": false, "out_of_sync": false, "token": null});
     assert_eq!((&db["replicas"][0]["token"]["counter"], &db["replicas"][1]), (&json!(12), &standby));
     assert_eq!(json(&endpoints, "recovery").await["recovery"]["replicas"], db["replicas"]);
 }
