@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 
 use super::{Effect, LayerEffect, Node, Publication, Timer};
 use crate::{
+    database::ChangeKind,
     quorum::{self, NoQuorumReason, Quorum},
     types::{NodeName, Now},
     wire::Payload,
@@ -37,10 +38,28 @@ impl Node {
             self.quorum.record_longest_ttl(now, ttl, &mut effects);
         }
         self.quorum.record_evictions(now, self.integration.evictions(), &mut effects);
-        if let Some(change) = self.recovery.next_record() {
-            self.quorum.record_change(now, change, &mut effects);
-        }
         self.pending.extend(effects.into_iter().map(LayerEffect::Quorum));
+        self.last_record = None;
+        self.propose_record(now, None);
+    }
+
+    /// Proposes the next record of recovery as soon as the last one is done, since promotions wait for records. A heartbeat
+    /// ends the series, so that fencing gets its turn.
+    pub(super) fn continue_records(&mut self, now: Now, out: &mut Vec<Effect>) {
+        if let Some(last) = self.last_record.take_if(|_| self.quorum.can_record()) {
+            self.propose_record(now, Some(&last));
+            self.drain_effects(now, out);
+        }
+    }
+
+    /// Proposes the next record of recovery. One that equals `last` has had no effect, and waits for the next heartbeat.
+    fn propose_record(&mut self, now: Now, last: Option<&ChangeKind>) {
+        if self.quorum.can_record()
+            && let Some(change) = self.recovery.next_record().filter(|change| Some(change) != last)
+        {
+            self.last_record = Some(change.clone());
+            self.quorum(|quorum, out| quorum.record_change(now, change, out));
+        }
     }
 
     /// Sends messages of quorum. Lost messages are repeated when the link is up again, except requests.

@@ -45,6 +45,7 @@ pub use readiness::{NotReady, Readiness, StaleReason};
 use crate::{
     channel::{self, ChannelId, Channels},
     coordination::{self, Coordination},
+    database::ChangeKind,
     discovery::Discovery,
     integration::{self, Integration, NeededLink},
     link::{self, Links},
@@ -100,6 +101,8 @@ pub struct Node {
     retargeted_at: Instant,
     /// The stored state from which this seat resumes.
     saved: Option<SavedSeat>,
+    /// The last record of recovery that this node has proposed since its heartbeat.
+    last_record: Option<ChangeKind>,
 }
 
 /// An effect of a layer, queued for the adjacent layer.
@@ -160,6 +163,7 @@ impl Node {
             durable_write: 0,
             retargeted_at: Instant::ZERO,
             saved: None,
+            last_record: None,
             settings,
         })
     }
@@ -192,6 +196,7 @@ impl Node {
             Event::Consensus(fact) => self.quorum(|quorum, out| quorum.on_consensus_event(now, fact, out)),
         }
         self.drain_effects(now, out);
+        self.continue_records(now, out);
         self.publish_quorum(now, out);
         self.propagate_grant(now, out);
     }

@@ -58,6 +58,17 @@ fn u7_dependents_stop_first_without_quorum_and_beside_a_frozen_agent() {
 }
 
 #[test]
+fn records_of_many_services_do_not_take_a_heartbeat_each() {
+    let mut world = with_quorum(1, 3);
+    let tasks = (0..40).map(|number| Edit::Put(Service { task: true, ..world.script_service(number, None) }.into()));
+    let edits = tasks.collect();
+    assert!(world.edit_catalog(edits));
+    let recorded = |world: &World| world.catalog().map_or(0, |catalog| catalog.finished.len());
+    expect(&mut world, "recovery", S * 30, |world| recorded(world) > 0);
+    expect(&mut world, "recovery", S * 2, |world| recorded(world) == 40);
+}
+
+#[test]
 fn u7_simultaneous_leaves_give_full_stop_timeout() {
     for seed in 0..36 {
         println!("seed {seed}");
