@@ -299,7 +299,7 @@ fn first_seed_of_each_config_passes() {
 
 #[test]
 fn p1_to_p6_hold_in_runs_with_roles() {
-    run_all(&Vec::from_iter((1..=40).chain([110_048, 113_137, 501_882]).map(|seed| (seed, RunConfig::ROLES))));
+    run_all(&Vec::from_iter((1..=40).chain([110_048, 113_137, 501_882, 601_626]).map(|seed| (seed, RunConfig::ROLES))));
 }
 
 #[test]

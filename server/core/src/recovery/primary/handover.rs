@@ -96,8 +96,11 @@ impl Primary {
                     || is_drained && primary.has_successor(replicas, node))
                     && !primary.is_handing_over(unit, node, ending)
             } else {
-                // A change that has halted for other replicas keeps this one running, but would leave it demoted.
-                primary.rollouts.halted.contains_key(replicas) && primary.former_holders(replicas).contains(node)
+                // A change that has halted for other replicas keeps this one running, but would leave it demoted. The
+                // target of a switchover has its time to catch up first.
+                primary.rollouts.halted.contains_key(replicas)
+                    && primary.former_holders(replicas).contains(node)
+                    && primary.roles.switchovers.range(Slot::all_of(&replicas.role())).next().is_none()
             }
         };
         let known = self.roles.failed_handovers.len();

@@ -37,6 +37,26 @@ fn drain_gives_one_reason_while_the_successor_catches_up() {
 }
 
 #[test]
+fn target_of_a_switchover_may_catch_up_while_a_rolling_change_has_halted() {
+    let mut cluster = Cluster::with_role();
+    cluster.hangs.extend(["n2", "n3"].map(|host| (node(host), "db".into())));
+    cluster.edit(vec![Edit::Put(database(3).into())]);
+    cluster.run_with_scores([9, 5, 5], 1);
+    let primary = cluster.primary();
+    let instances = cluster.nodes[&primary].status(cluster.now).unwrap().units;
+    let first =
+        instances.iter().find(|unit| unit.report.as_ref().is_some_and(|of| of.state == UnitState::Starting)).unwrap();
+    let target = if first.node == node("n2") { "n3" } else { "n2" };
+    cluster.end_process(&first.node, &first.slot, "it is broken");
+    cluster.run_with_scores([9, 5, 5], 1);
+    let request = Switchover { service: name("db"), from: None, to: Some(node(target)), is_forced: false };
+    cluster.direct(Directive::SwitchOver(request)).unwrap();
+    cluster.run_with_scores([9, 5, 5], 1);
+    cluster.run_with_scores([9; 3], 2);
+    assert_eq!(cluster.take_promotions(), [target]);
+}
+
+#[test]
 fn forced_switchover_ends_the_wait() {
     let mut cluster = Cluster::with_role();
     drain(&mut cluster);
