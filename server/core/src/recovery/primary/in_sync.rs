@@ -21,7 +21,7 @@ use crate::{
         ChangeKind,
         attributes::{Attribute, AttributeKey, UNKNOWN_WATERMARK, WATERMARK_PREFIX},
     },
-    recovery::placement::{Obstacle, of_service},
+    recovery::placement::Obstacle,
     types::{
         Duration, Instant, NodeName, ServiceName,
         service::{Count, RoleRules},
@@ -254,18 +254,19 @@ impl Primary {
         holder.into_iter().chain(others.filter(|node| !self.is_surplus(replicas, node))).find(|node| !is_present(node))
     }
 
-    /// Returns the obstacle of a first promotion while only these replicas have a score. Any other may have the most data.
+    /// Returns the obstacle of a first promotion while only the `ready` ones of the `placed` replicas have a score. Any other
+    /// may have the most data.
     pub(super) fn missing_first_scores(
         &self,
         replicas: &ServiceName,
         rules: RoleRules,
+        placed: &BTreeSet<&NodeName>,
         ready: &BTreeSet<&NodeName>,
     ) -> Option<Obstacle> {
         if !rules.has_score_command || !self.in_sync_set(replicas).nodes.is_empty() {
             return None;
         }
         let service = self.catalog.services.get(replicas)?;
-        let placed = Vec::from_iter(of_service(&self.placement.units, replicas).map(|(_, node)| node));
         let needed = if let Count::Exactly(count) = service.placement.count {
             count as usize
         } else {
@@ -277,7 +278,7 @@ impl Primary {
             let nodes = placed.iter().copied().chain(drained.map(|(node, _)| node)).chain(recorded.keys());
             nodes.filter(|node| self.is_selected(service, node)).collect::<BTreeSet<_>>().len()
         };
-        let missing = placed.into_iter().find(|node| !ready.contains(node));
+        let missing = placed.difference(ready).next().copied();
         (ready.len() < needed).then(|| Obstacle::MissingScore(missing.cloned()))
     }
 

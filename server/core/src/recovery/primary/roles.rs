@@ -208,7 +208,8 @@ impl Primary {
         let rival = self.rival_node(replicas);
         let best = self.awaited_node(role, replicas).or_else(|| self.retained_node(role).cloned());
         let best = self.missing_in_sync_node(replicas, &comparable).or(best);
-        let missing_scores = self.missing_first_scores(replicas, rules, &comparable);
+        let placed = of_service(&self.placement.units, replicas).map(|(_, node)| node).collect();
+        let missing_scores = self.missing_first_scores(replicas, rules, &placed, &comparable);
         let unreached = self.unreached_node(role).map(|node| (score(&node), node));
         let unreached = unreached.or_else(|| self.best_maintained_node(replicas, rules));
         let mut all = BTreeMap::new();

@@ -161,12 +161,19 @@ impl Primary {
         let mut facts = PlacementFacts { tickets: Some(tickets), ..self.facts() };
         // Replicas start only with their ticket. And a role that waits for data must not give the ticket away.
         for (role, replicas, rules) in self.all_roles().filter(|(role, ..)| role.ticket.is_some()) {
-            let ready = self.members.keys().filter(|node| !self.is_excluded(replicas, node)).count();
+            let usable: BTreeSet<_> = self.members.keys().filter(|node| !self.is_excluded(replicas, node)).collect();
+            let ready = usable.len();
             let fitness = match self.awaited_node(&role.name, replicas) {
                 _ if self.is_live(replicas) => Eligibility::Score(0),
                 Some(node) if self.is_excluded(replicas, &node) => Eligibility::Barred(Obstacle::Lag(node)),
                 _ if ready < rules.min_ready as usize => {
                     Eligibility::Barred(Obstacle::TooFewReplicas { ready, needed: rules.min_ready })
+                }
+                _ if let Some(node) = self.missing_in_sync_node(replicas, &usable) => {
+                    Eligibility::Barred(Obstacle::Lag(node))
+                }
+                _ if let Some(obstacle) = self.missing_first_scores(replicas, rules, &usable, &usable) => {
+                    Eligibility::Barred(obstacle)
                 }
                 _ => Eligibility::Score(0),
             };

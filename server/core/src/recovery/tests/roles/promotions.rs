@@ -207,6 +207,30 @@ fn h10_standby_site_can_take_the_ticket_of_a_role() {
 }
 
 #[test]
+fn h10_standby_site_cannot_take_the_ticket_while_its_first_promotion_would_lack_a_score() {
+    let mut cluster = standby_site();
+    drain(&mut cluster);
+    let survey = cluster.nodes[&cluster.primary()].survey(cluster.now, |_| false).unwrap();
+    let obstacle = survey.tickets[&name("shop")].obstacle.clone().unwrap_or_default();
+    assert!(obstacle.contains("first promotion needs the score"), "{obstacle}");
+}
+
+#[test]
+fn h10_standby_site_cannot_take_the_ticket_without_an_in_sync_node() {
+    for (in_sync, can_take) in [("n1", false), ("n1 n2", true)] {
+        let mut cluster = standby_site();
+        let record = Some(Attribute { value: in_sync.into(), machine: 0 });
+        Arc::make_mut(&mut cluster.catalog).attributes.set(AttributeKey::in_sync(&name("db")), record);
+        cluster.kill_node("n1");
+        cluster.run_transition();
+        cluster.set_tickets(&[], &[]);
+        cluster.advance(1000);
+        let survey = cluster.nodes[&cluster.primary()].survey(cluster.now, |_| false).unwrap();
+        assert_eq!(survey.tickets[&name("shop")].obstacle.is_none(), can_take, "{in_sync}");
+    }
+}
+
+#[test]
 fn failover_does_not_wait_for_the_stop_of_a_failed_replica() {
     let mut cluster = Cluster::with_role();
     cluster.run_with_scores([9; 3], 1);
