@@ -9,7 +9,16 @@ import { FenceStage, RecoveryStage, ViewState } from "../src/v1.js";
 import type { Tone } from "./elements.js";
 import type { Cluster } from "./model.js";
 import type { Picture, PicturedNode } from "./picture.js";
-import { obstaclesText, runs, type Standing, stageText, stateOf, waitText, withoutRole } from "./services.js";
+import {
+  obstaclesText,
+  replicationProblem,
+  runs,
+  type Standing,
+  stageText,
+  stateOf,
+  waitText,
+  withoutRole,
+} from "./services.js";
 import { byName, count, listing } from "./words.js";
 
 /** A problem. */
@@ -129,6 +138,8 @@ function services({ services }: Cluster): Problem[] {
     if (wrong.length > MOST_NAMED) {
       found.push({ tone: "bad", text: `${count(wrong.length - MOST_NAMED, "more service")} not running as defined` });
     }
+    const risks = services.standings().flatMap((one) => replicationProblem(one) ?? []);
+    found.push(...risks.slice(0, MOST_NAMED).map((text) => ({ tone: "bad", text }) as const));
     if (recovery && recovery.stage !== RecoveryStage.RECOVERED) found.push(recovering(recovery));
   }
   for (const [name, reason] of [...drained].sort(([a], [b]) => byName(a, b))) {

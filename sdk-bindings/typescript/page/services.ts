@@ -9,7 +9,7 @@ import { durationMs } from "@bufbuild/protobuf/wkt";
 import type * as v1 from "../src/v1.js";
 import { InstanceState, RecoveryStage, ServiceIntent } from "../src/v1.js";
 import type { Tone } from "./elements.js";
-import { span } from "./words.js";
+import { listing, span } from "./words.js";
 
 /** Text while recovery has no leader. */
 export const NOBODY_LEADS = "recovery has no leader: there is no quorum, or the cluster is changing";
@@ -197,6 +197,21 @@ export function waitText({ what, nodeName, reason }: v1.RecoveryWait): string {
 export function replicaText({ nodeName, promoted, score, outOfSync }: v1.Replica): string {
   const role = promoted ? "promoted" : outOfSync ? "out of sync" : "unpromoted";
   return `${nodeName}: ${role}, ${score === undefined ? "no score" : `score ${score}`}`;
+}
+
+/** What keeps the replicas of a primary from taking over; `undefined` if they can. */
+export function replicationProblem({ name, defined, replicas }: Standing): string | undefined {
+  const others = replicas.filter(({ promoted }) => !promoted);
+  if (others.length === 0 || replicas.length - others.length !== 1) return undefined;
+  const nodes = (found: readonly v1.Replica[]) => listing(found.map(({ nodeName }) => nodeName));
+  const { score: command = [], minReady = 0 } = defined?.service?.promoted ?? {};
+  const unfit = others.filter(({ score }) => command.length > 0 && (score === undefined || score < 0n));
+  if (unfit.length > 0 && others.length - unfit.length < Math.max(minReady, 1)) {
+    return `Service ${name} cannot fail over: no usable score comes from ${nodes(unfit)}`;
+  }
+  if (others.every(({ outOfSync }) => outOfSync)) return `Service ${name} cannot fail over: no replica is in sync`;
+  const stalled = others.filter((replica) => replica.stalled);
+  return stalled.length > 0 ? `Service ${name} does not replicate to ${nodes(stalled)}` : undefined;
 }
 
 /** Why no node can run an instance. */

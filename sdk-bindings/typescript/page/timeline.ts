@@ -123,6 +123,9 @@ export class Timeline {
         this.#hearChange(idText(kind.value.viewId), { at, record: kind.value });
       } else if (kind.case === "grant") {
         this.#hearGrant(epoch, idText(kind.value.viewId), kind.value.holder, at);
+      } else if (kind.case === "action" && !caller) {
+        const text = kind.value.text || "an event whose details are hidden from you";
+        this.#keep({ key: `record ${number}`, at, topic: "recovery", tone: "plain", text });
       } else {
         this.#keep({
           key: `record ${number}`,

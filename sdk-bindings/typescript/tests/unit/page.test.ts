@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { v1 } from "quorate";
-import { replicaText, Services, stateOf } from "../../page/services.js";
+import { replicaText, replicationProblem, Services, stateOf } from "../../page/services.js";
 import { age, span } from "../../page/words.js";
 
 const AT = new Date(0);
@@ -65,6 +65,24 @@ test("a promoted role has a state of its own, and its service has the scores", (
   const role = { ...replica, service: "web:promoted", level: 2, version: 5n };
   services.hear(recovery({ instances: [replica, role], replicas: [{ ...waiting, promoted: true, score: 0n }] }), AT);
   assert.deepEqual(shown().slice(0, 2), ["web 1 ready n1: promoted, score 0", "web:promoted 2 ready"]);
+});
+
+test("a primary whose replicas cannot take over is a problem", () => {
+  const services = new Services();
+  const service = { name: "web", promoted: { score: ["score"], minReady: 2 } };
+  services.hearDefined(create(v1.ListServicesResponseSchema, { services: [{ service, intent: ServiceIntent.RUN }] }));
+  const problem = (...states: MessageInitShape<typeof v1.ReplicaSchema>[]) => {
+    const replicas = [{ promoted: true }, ...states].map((state, index) =>
+      create(v1.ReplicaSchema, { ...create(v1.ReplicaSchema, state), service: "web", nodeName: `n${index + 1}` }),
+    );
+    services.hear(recovery({ replicas }), AT);
+    return services.standings().flatMap((one) => replicationProblem(one) ?? []);
+  };
+  const lagging = { score: 1n, outOfSync: true };
+  assert.deepEqual(problem({ score: 2n }, lagging), []);
+  assert.deepEqual(problem(lagging, lagging), ["Service web cannot fail over: no replica is in sync"]);
+  assert.deepEqual(problem({ score: 2n }, {}), ["Service web cannot fail over: no usable score comes from n3"]);
+  assert.deepEqual(problem({ score: 2n }, { score: 1n, stalled: true }), ["Service web does not replicate to n3"]);
 });
 
 test("what changes is told, and what was so before the page was opened is not", () => {

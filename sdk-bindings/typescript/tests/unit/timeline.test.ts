@@ -117,6 +117,13 @@ test("the recovery from a change is one entry, and what services do later is ano
   assert.deepEqual(texts(timeline), ["finished after 2 s", "db failed", "finished after 1 s"]);
 });
 
+test("an action without a caller is no operator's", () => {
+  const timeline = new Timeline();
+  const kind = { case: "action", value: { text: "service db/0 failed on n1" } } as const;
+  timeline.hearHistory(records({ number: 1n, time: time(2000), kind }));
+  assert.deepEqual(texts(timeline, new Set<Topic>(["recovery"])), ["service db/0 failed on n1"]);
+});
+
 test("entries are in the order of time, and of the topics that are asked for", () => {
   const timeline = new Timeline();
   timeline.pass("name", "n holds a", new Date(3000));
