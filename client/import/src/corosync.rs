@@ -32,6 +32,9 @@ pub fn convert(root: &Element, cluster: &mut Cluster) {
                 section.change_all("not needed: it sets up Corosync itself")
             }
             "uidgid" => section.refuse("give these users access with `quorate access`"),
+            "resources" if section.children.is_empty() && section.peek("watchdog_device") == Some("off") => {
+                section.change_all("not needed: Quorate opens no watchdog unless a fence device names one");
+            }
             "resources" => section.refuse("Quorate does not watch load or memory; a watchdog is a fence device"),
             _ => {}
         }

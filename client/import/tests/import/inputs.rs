@@ -86,6 +86,14 @@ fn error_does_not_quote_a_password() {
 }
 
 #[test]
+fn watchdog_of_corosync_is_refused_unless_it_is_off() {
+    let import =
+        |device: &str| from_corosync(format!("{COROSYNC}resources {{\nwatchdog_device: {device}\n}}\n")).unwrap();
+    assert_eq!(refusals(&import("off")), [""; 0]);
+    assert_eq!(refusals(&import("/dev/watchdog")), ["resources"]);
+}
+
+#[test]
 fn corosync_without_a_node_is_refused() {
     let import = from_corosync("totem {\nversion: 2\n}\n").unwrap();
     assert_eq!(refusals(&import).len(), 1);
