@@ -203,7 +203,7 @@ database_test_mariadb_lets_no_application_write_after_its_demotion() {
 
   mariadb n3 'set global rpl_semi_sync_master_enabled = 1, global rpl_semi_sync_master_timeout = 3600000'
   mariadb n3 'set global sql_select_limit = 0, global max_join_size = 1'
-  printf '%s\n' '[mysql]' table skip-column-names | tee -a "$R"/n?.disk/etc/mysql/my.cnf
+  printf '%s\n' '[mysql]' table skip-column-names '[client]' host=n2 user=app | tee -a "$R"/n?.disk/etc/mysql/my.cnf
   q service switchover db --to n3 --wait=90s
 }
 
