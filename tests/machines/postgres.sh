@@ -252,6 +252,34 @@ slow_test_postgres_with_a_replication_user_archives_each_timeline() {
   await test -e "$R/archive/$(sql n1 'select pg_walfile_name(pg_switch_wal())')"
 }
 
+slow_test_postgres_changes_roles_without_its_archive_and_uses_it_for_a_stale_copy() {
+  local old new stale
+  export AWAIT_SECONDS=180
+  load_example quorate
+  prepare_machines
+  create_database
+  install -d -o postgres "$R/archive"
+  {
+    echo "archive_mode = on"$'\n'"archive_command = 'test ! -e $R/archive/%f && cp %p $R/archive'"$'\n'"wal_keep_size = 64MB"
+    sed -n "/^restore_command/s,YOUR COMMAND,while [ -e $R/hang ]; do sleep 1; done; cp $R/archive/%f %p,p" "$HERE/../../docs/guides/promoted-roles.md"
+  } | tee -a "$R"/n?.disk/var/lib/postgresql/node.conf
+  start_cluster
+  define_services
+  await is_settled
+  old=$(promoted_node) && new=$(others "$old" | sed -n 1p) && stale=$(others "$old" | sed -n 2p)
+  await on "$new" test -e /run/pg-score.pg.skip-archive
+  await on "$stale" test -e /run/pg-score.pg.skip-archive
+  touch "$R/hang"
+  q service switchover pg --to "$new" --wait=90s
+  await sql "$new" 'create table if not exists t (i int); insert into t values (0)'
+  rm "$R/hang"
+
+  q drain "$stale" --reason test --wait=90s
+  for _ in {1..8}; do await sql "$new" 'select pg_current_xact_id(), pg_switch_wal(); checkpoint'; done
+  q undrain "$stale"
+  await says '^2$' sql "$new" "select count(*) from pg_stat_replication where sync_state = 'quorum'"
+}
+
 slow_test_postgres_with_a_full_disk_gives_up_its_role() {
   local node old
   export AWAIT_SECONDS=180
