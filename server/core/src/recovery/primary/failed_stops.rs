@@ -41,18 +41,13 @@ impl Primary {
         found.map(|(role, ..)| &role.name)
     }
 
-    /// Returns whether a promoted replica works, and a planned stop in the group of its role has failed.
+    /// Returns whether a promoted replica works, and only planned stops beside it have failed.
     fn awaits_planned_stop(&self, replicas: &ServiceName, rules: RoleRules, member: &MemberRecord) -> bool {
         let (role, node) = (replicas.role(), &member.host.name);
         let mut stuck = member.units.values().filter(|unit| self.justifies_fence(unit, member));
-        // The group of a removed service is unknown.
-        let is_follower = |unit: &UnitReport| {
-            self.service_of(&unit.slot).is_none() || self.catalog.is_same_or_later_member(&unit.slot.service, &role)
-        };
         self.has_ready_unit(&role, node)
             && self.has_ready_unit(replicas, node)
             && self.last_score(replicas, rules, node).is_none_or(|score| score >= 0)
-            && stuck.clone().any(is_follower)
             && stuck.all(|unit| !unit.safety.stops_after_failure)
     }
 
@@ -72,7 +67,20 @@ impl Primary {
 
     /// Returns the reason why a member is not fenced after a failed stop.
     pub(in crate::recovery) fn fence_wait(&self, node: &NodeName) -> Option<String> {
-        let name = self.role_delaying_fence(node)?.without_role();
+        let role = self.role_delaying_fence(node)?;
+        let name = role.without_role();
+        // The group of a removed service is unknown.
+        let blocks_role = |unit: &UnitReport| {
+            unit.safety.is_stuck
+                && self.service_of(&unit.slot).is_none_or(|service| {
+                    service.requires.contains(role) || self.catalog.is_same_or_later_member(&service.name, role)
+                })
+        };
+        if self.has_ready_unit(role, node) && !self.members[node].units.values().any(blocks_role) {
+            return Some(format!(
+                "{node} is not fenced, since it has the primary of {name}; `quorate service switchover {name}` moves that"
+            ));
+        }
         Some(format!(
             "{node} is not fenced, since a planned change has yet to hand {name} over; `quorate service switchover {name} --force` accepts the loss of its last writes"
         ))
