@@ -477,6 +477,7 @@ database_test_redis_script_stamps_only_its_primary() {
   on n1 redis-cli config set appendonly yes
   QUORATE_HAS_ROLE='' exits 1 'not on its disk' role score
   on n1 redis-cli config set maxmemory 1
+  on n1 redis-cli client pause 1000000 write
   role demote
   (($(role score) >> 31 > score >> 31))
   role health
@@ -1113,4 +1114,69 @@ test_failed_address_that_cannot_stop_gets_its_primary_fenced() {
   fenced_address
   on n1 rm /run/resource
   recovers_by_fencing
+}
+
+test_failed_move_of_another_service_fences_a_primary_only_after_its_switchover() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  apply <<<"[services.db]
+    $(daemon db)
+    placement.instances = 3
+    promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'], preferred = ['n1'] }
+    [services.disk]
+    ocf.agent = 'lab:Resource'
+    placement.preferred = ['n1']
+    fencing = 'required'
+    fence_on_stop_failure = true"
+  await in_sync db n1 n2 n3
+  on n1 touch /run/busy
+  q service move disk n3
+  await says 'n1 is not fenced, since it has the primary of db' q status
+  not test -s "$R/power-cuts"
+  q service switchover db --to n2
+  await says n1 cat "$R/power-cuts"
+  AT=n2 await runs_on disk .
+}
+
+test_switchover_warns_of_a_rival_in_maintenance() {
+  start_cluster
+  apply <<<"services.backup = { $(daemon backup), placement = { apart = ['db:promoted'], preferred = ['n2'] } }
+    [services.db]
+    $(daemon db)
+    placement.instances = 3
+    promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'], preferred = ['n1'] }"
+  await in_sync db n1 n2 n3
+  await runs_on backup n2
+  not says 'must run apart' q service switchover db --to n2 --dry-run
+  q maintenance on --service backup --reason test
+  exits 0 'backup must run apart from the role, but stays on n2' q service switchover db --to n2 --dry-run
+}
+
+test_power_off_test_warns_of_the_last_replica() {
+  start_cluster
+  pdu a | q fence apply - --yes
+  apply <<<"[services.db]
+    $(daemon db)
+    placement = { instances = 2, preferred = ['n1', 'n2'] }
+    promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'], preferred = ['n1'] }"
+  says 'db loses its last replica' q fence test n2 --power-off </dev/null
+}
+
+test_manual_failover_names_the_confirmations_of_the_role_and_of_its_replica() {
+  local path
+  start_cluster
+  apply <<<"[services.db]
+    $(daemon db)
+    failover = 'manual'
+    placement.instances = 3
+    promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'], preferred = ['n3'] }"
+  await in_sync db n1 n2 n3
+  lose n3
+  await says 'quorate free _quorate/services/db:promoted/0' q service why db
+  q free _quorate/services/db:promoted/0 --yes
+  REPLICAS=2 await promoted_on db 'n[12]'
+  await says 'db/. may still run on n3, and fails over by hand' q service why db
+  path=$(q service why db | grep -o '_quorate/services/db/.' || true)
+  q free "$path" --yes
+  await not says 'by hand' q service list
 }

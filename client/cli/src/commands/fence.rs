@@ -8,6 +8,7 @@ use quorate::v1::{self, FenceCheckResult, FenceStage};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
+use super::recovery::warn_about_last_copies;
 use super::recovery_wait::print_progress;
 use crate::app::App;
 use crate::args::FenceAction;
@@ -173,7 +174,9 @@ async fn check_devices(mut app: App, name: Option<&str>) -> Result<(), Failure> 
 }
 
 async fn power_off(mut app: App, name: &str, level: Option<u32>, yes: bool) -> Result<(), Failure> {
-    let (display_name, mut node) = (escape(name), find_node(&app.recovery().await?, name)?);
+    let before = app.recovery().await?;
+    let (display_name, mut node) = (escape(name), find_node(&before, name)?);
+    warn_about_last_copies(&mut app, &before, &[name.to_owned()]);
     let request = v1::ExplainRecoveryRequest { failed_nodes: Vec::new(), drained_nodes: vec![name.to_owned()] };
     // The agent gives the reason if it refuses the test.
     let shifts = app.client.explain_recovery(request).await.map(|forecast| forecast.shifts).unwrap_or_default();

@@ -157,7 +157,8 @@ fn add_age(recovery: &v1::Recovery, elapsed: Duration) -> v1::Recovery {
     v1::Recovery { since: since.or(recovery.since), ..recovery.clone() }
 }
 
-fn warn_about_last_copies(app: &mut App, recovery: &v1::Recovery, drained: &[String]) {
+/// Warns of each primary that these nodes would leave without a replica.
+pub(super) fn warn_about_last_copies(app: &mut App, recovery: &v1::Recovery, drained: &[String]) {
     for text in last_copies(recovery, drained) {
         app.out.warn("no_standby", &escape(&text));
     }

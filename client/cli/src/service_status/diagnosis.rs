@@ -138,6 +138,18 @@ fn add_causes<'a>(
     let is_manual = status.has_manual_failover();
     let claiming = status.instances.iter().filter(|entry| is_manual && entry.state() == InstanceState::Claiming);
     diagnosis.advice.extend(claiming.map(|entry| format!("quorate free _quorate/services/{name}/{}", entry.instance)));
+    for node in status.unfenced.iter().filter(|_| is_manual) {
+        // An instance that waits for its lock has a cause of its own.
+        let is_unclaimed = |number: &u32| status.instances.iter().all(|entry| entry.instance != *number);
+        let numbers =
+            node.instances.iter().filter_map(|entry| entry.strip_prefix(name)?.strip_prefix('/')?.parse().ok());
+        for number in numbers.filter(is_unclaimed) {
+            let text = format!("{name}/{number} may still run on {}, and fails over by hand", node.node_name);
+            let node_name = Some(node.node_name.clone());
+            diagnosis.causes.push(Cause { instance: Some(number), node_name, ..cause("unfenced", text) });
+            diagnosis.advice.push(format!("quorate free _quorate/services/{name}/{number}"));
+        }
+    }
     for node in status.unfenced.iter().filter(|_| !is_manual) {
         diagnosis.causes.push(cause("unfenced", format!("{} is not fenced yet: {}", node.node_name, node.reason)));
         diagnosis.advice.push("quorate fence list".to_owned());

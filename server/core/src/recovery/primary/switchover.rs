@@ -4,6 +4,7 @@
 use alloc::{
     format,
     string::{String, ToString},
+    sync::Arc,
     vec::Vec,
 };
 use core::cmp::Reverse;
@@ -17,7 +18,7 @@ use crate::{
     },
     types::{
         Duration, Instant, NodeName, ServiceName, Slot,
-        service::{RoleRules, Units},
+        service::{RoleRules, Service, Units},
     },
     wire::UnitState,
 };
@@ -294,7 +295,16 @@ impl Primary {
         };
         let lag = lag.or(gap).map(|cause| format!("{cause}: {result}"));
         let stopped = changes.iter().filter(|change| change.to.is_none());
-        lag.into_iter().chain(stopped.map(|change| format!("{} will run nowhere", change.slot))).collect()
+        let stopped = stopped.map(|change| format!("{} will run nowhere", change.slot));
+        let stays = |service: &&Arc<Service>| {
+            service.placement.apart.contains(&replicas.role())
+                && self.catalog.is_maintained(&service.name, to)
+                && self.has_ready_unit(&service.name, to)
+        };
+        let rivals = self.order.iter().filter(stays).map(|rival| {
+            format!("{} must run apart from the role, but stays on {to} until its maintenance ends", rival.name)
+        });
+        lag.into_iter().chain(stopped).chain(rivals).collect()
     }
 
     /// Moves a role away from a node on which a later member of its group cannot run, if another node suits it (U6).
