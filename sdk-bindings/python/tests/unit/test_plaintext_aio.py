@@ -5,6 +5,7 @@ from __future__ import annotations
 import socket
 import threading
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from ipaddress import ip_address
 from typing import Any
 
@@ -74,6 +75,15 @@ async def other_machines_are_skipped(_: list[str]) -> None:
                 await client.quorum.get()
 
 
+async def call_while_unavailable(client: Client) -> None:
+    """Repeats a call on a lost connection. gRPC reports that connection as ready for some time after a call has failed."""
+    end = now() + 20
+    while now() < end:
+        with suppress(Unavailable):
+            await client.quorum.get()
+            return
+
+
 async def a_name_is_decided_for_each_connection(_: list[str]) -> None:
     with Voter() as agent:
         async with Client(ClientOptions([by_name(agent)], key="qk.secret", rounds=1)) as client:
@@ -92,11 +102,8 @@ async def a_name_is_decided_for_each_connection(_: list[str]) -> None:
 
             NAMES["localhost"] = [HERE, ELSEWHERE]
             agent.__exit__()
-            # The first attempt may not know yet that the connection is lost.
-            with pytest.raises((BadKey, Unavailable)):
-                await client.quorum.get()
             with pytest.raises(BadKey):
-                await client.quorum.get()
+                await call_while_unavailable(client)
 
 
 @pytest.mark.parametrize("scenario", [other_machines_are_skipped, a_name_is_decided_for_each_connection])
