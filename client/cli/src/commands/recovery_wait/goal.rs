@@ -395,7 +395,7 @@ fn is_transient(state: InstanceState) -> bool {
     )
 }
 
-pub(super) fn has_failed(instance: &v1::ServiceInstance) -> bool {
+fn has_failed(instance: &v1::ServiceInstance) -> bool {
     instance.state() == InstanceState::Failed
 }
 

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate::v1::{self, InstanceState};
 
-use super::goal::has_failed;
 use crate::formatting::escape;
 use crate::service_status::{role_name, without_role};
 
@@ -75,7 +74,9 @@ impl<'a> Switchover<'a> {
         let is_new = |entry: &&v1::ServiceInstance| entry.token.is_some_and(|new| !self.former_tokens.contains(&new));
         let winner = &promotions(recovery, role).find(is_new)?.node_name;
         let is_failure = |entry: &&v1::ServiceInstance| {
-            without_role(&entry.service) == without_role(role) && entry.node_name == node && has_failed(entry)
+            without_role(&entry.service) == without_role(role)
+                && entry.node_name == node
+                && entry.state() == InstanceState::Failed
         };
         let cause = match (recovery.instances.iter().find(is_failure), &self.lag) {
             (Some(failure), _) => format!("which has failed: {}", failure.reason),
