@@ -133,12 +133,13 @@ function services({ services }: Cluster): Problem[] {
   const found: Problem[] = [];
   if (isLed !== false) {
     if (recovery) found.push(...fencing(recovery));
-    const wrong = services.standings().filter((one) => (one.wanted > 0 || one.unplaced.length > 0) && !runs(one));
+    const standings = services.standings();
+    const wrong = standings.filter((one) => (one.wanted > 0 || one.unplaced.length > 0) && !runs(one));
     found.push(...wrong.slice(0, MOST_NAMED).map(service));
     if (wrong.length > MOST_NAMED) {
       found.push({ tone: "bad", text: `${count(wrong.length - MOST_NAMED, "more service")} not running as defined` });
     }
-    const risks = services.standings().flatMap((one) => replicationProblem(one) ?? []);
+    const risks = standings.flatMap((one) => replicationProblem(one) ?? []);
     found.push(...risks.slice(0, MOST_NAMED).map((text) => ({ tone: "bad", text }) as const));
     if (recovery && recovery.stage !== RecoveryStage.RECOVERED) found.push(recovering(recovery));
   }
