@@ -1,0 +1,28 @@
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: quorate
+  labels:
+    app.kubernetes.io/name: quorate
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: quorate
+  policyTypes: [Ingress]
+  ingress:
+    # Without TLS, anyone who reaches the peer port can pose as a member.
+    - from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: quorate
+      ports:
+        - port: peers
+    # Clients and Prometheus: in this namespace, or in one with the label.
+    - from:
+        - podSelector: {}
+        - namespaceSelector:
+            matchLabels:
+              quorate-client: "true"
+      ports:
+        - port: api
+        - port: http
