@@ -10,6 +10,7 @@ import http.client
 import json
 import re
 import ssl
+import statistics
 import threading
 import time
 import urllib.parse
@@ -32,7 +33,7 @@ def test(lab: Lab) -> None:
     for resource in RESOURCES:
         for name in LISTED:
             api.create(resource, name)
-    expect_fast_lists(api)
+    expect_fast_lists(api, api.lists_from_cache())
     lists = [PagedList(api, resource) for resource in RESOURCES]
     watches = [Watch(api, paged.resource, paged.revision) for paged in lists]
     # The later pages must still show these objects as they were.
@@ -40,25 +41,26 @@ def test(lab: Lab) -> None:
         api.call("PUT", f"{resource}/{LISTED[-2]}", body(resource, LISTED[-2], changed="yes"))
         api.call("DELETE", f"{resource}/{LISTED[-1]}")
 
+    from_cache = api.lists_from_cache()
     writer = Writer(api)
     for _ in cluster.kill_each():
         writer.wait_for_writes()
         for paged in lists:
             paged.read_page()
     created = writer.finish()
+    api.wait_until_ready()
+    expect_fast_lists(api, from_cache)
 
     for paged in lists:
         expect(f"the pages of {paged.resource}", (paged.names, paged.token), (LISTED, ""))
     for watch in watches:
         watch.expect([("MODIFIED", LISTED[-2]), ("DELETED", LISTED[-1]), *(("ADDED", name) for name in created)])
         expect(f"all {watch.resource}", names(api.call("GET", watch.resource)), sorted(LISTED[:-1] + created))
-    expect_fast_lists(api)
-    api.wait_until_ready()
 
 
-def expect_fast_lists(api: Api) -> None:
+def expect_fast_lists(api: Api, before: int) -> None:
     """A consistent list comes from the cache, which takes an answer to a progress request. Without one it takes 3 s."""
-    before, seconds = api.lists_from_cache(), []
+    seconds = []
     for _ in range(5):
         # The revision of the store moves on, and the cache gets no event.
         api.cluster.put("/elsewhere", "changed")
@@ -66,8 +68,9 @@ def expect_fast_lists(api: Api) -> None:
         api.call("GET", "configmaps")
         seconds.append(time.monotonic() - start)
     api.lab.note(f"consistent lists took {seconds} s")
-    if sorted(seconds)[2] > 2 or api.lists_from_cache() < before + 3:
-        raise Failure(f"{api.lists_from_cache() - before} of 5 consistent lists came from the cache, in {seconds} s")
+    from_cache = api.lists_from_cache() - before
+    if statistics.median(seconds) > 2 or from_cache < 3:
+        raise Failure(f"{from_cache} of 5 consistent lists came from the cache, in {seconds} s")
 
 
 def body(resource: str, name: str, **labels: str) -> dict[str, Any]:
@@ -130,6 +133,8 @@ class Api:
 
     def lists_from_cache(self) -> int:
         """Returns the number of consistent lists of ConfigMaps that the cache has served."""
+        # Its metrics wait 20 s for an endpoint that is dead.
+        self.cluster.start()
         labels = 'fallback="false",group="",resource="configmaps",success="true"'
         _, metrics = fetch(f"{self.url}/metrics", tls=self.tls)
         return sum(map(int, re.findall(rf"apiserver_watch_cache_consistent_read_total\{{{labels}\}} (\d+)", metrics)))
