@@ -68,6 +68,7 @@ func (r *round) malformJSON() {
 			var body map[string]any
 			err = json.NewDecoder(reply.Body).Decode(&body)
 			reply.Body.Close()
+			normaliseError(body)
 			summaries[side] = fmt.Sprintf("HTTP %d, JSON %t, members %v, code %v, health %v",
 				reply.StatusCode, err == nil, slices.Sorted(maps.Keys(body)), body["code"], body["health"])
 		}

@@ -53,7 +53,8 @@ func main() {
 
 // runRound talks to the leader if the seed is even, and otherwise to a follower.
 func runRound(ctx context.Context, seed uint64, folder string) (err error) {
-	reference, err := cluster.Start(ctx, cluster.Config{Server: cluster.Etcd(*etcd), Size: 1, Folder: filepath.Join(folder, "etcd")})
+	server := cluster.Etcd(*etcd, "--watch-progress-notify-interval", "1s")
+	reference, err := cluster.Start(ctx, cluster.Config{Server: server, Size: 1, Folder: filepath.Join(folder, "etcd")})
 	if err != nil {
 		return err
 	}

@@ -100,7 +100,7 @@ func (r *round) contendForLock() {
 			r.abort("etcd gave no lock")
 		}
 		if r.percent(30) {
-			r.call(c.request)
+			r.repeatClaim(c.request, &pb.PutRequest{Key: held.Key, Lease: c.lease})
 		}
 		r.demandWaiting(queue[index+1:])
 		r.call(pick[proto.Message](&r.generator,
@@ -123,6 +123,7 @@ func (r *round) contendInElection() {
 	observer := r.begin(r.transport(), observeRequest{question})
 	defer observer.cancel()
 	for index, c := range queue {
+		c.waited = index > 0
 		won, ok := r.finish(c.exchange).response.(*electionpb.CampaignResponse)
 		c.cancel()
 		if !ok {
@@ -135,6 +136,11 @@ func (r *round) contendInElection() {
 			if r.revision > before {
 				r.finish(observer)
 			}
+		}
+		if r.percent(30) {
+			write := &pb.PutRequest{Key: won.Leader.Key, Value: r.value(), Lease: c.lease}
+			r.repeatClaim(&electionpb.CampaignRequest{Name: name, Lease: c.lease, Value: write.Value}, write)
+			r.finish(observer)
 		}
 		r.call(question)
 		r.demandWaiting(queue[index+1:])
@@ -151,7 +157,6 @@ func (g *generator) leaderRequest(leader *electionpb.LeaderKey) proto.Message {
 	stale.Rev--
 	return pick[proto.Message](g,
 		&electionpb.ProclaimRequest{Leader: leader, Value: g.value()},
-		&electionpb.CampaignRequest{Name: leader.Name, Lease: leader.Lease, Value: g.value()},
 		&electionpb.ProclaimRequest{Leader: stale, Value: g.value()},
 		&electionpb.ResignRequest{Leader: stale})
 }

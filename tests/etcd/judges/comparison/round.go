@@ -67,7 +67,7 @@ func (r *round) run(steps int) (err error) {
 	r.watches.close()
 	for _, scenario := range []func(){
 		r.describeCluster, r.spellJSON, r.malformJSON, r.expireLease, r.exceedOperations, r.changeManyKeys,
-		r.watchLongHistory, r.fragmentEvents, r.exceedSizes,
+		r.notifyProgress, r.watchLongHistory, r.fragmentEvents, r.exceedSizes,
 		// This one leaves different ids in the histories.
 		r.chooseLeaseID,
 	} {
@@ -146,6 +146,8 @@ type exchange struct {
 	request   proto.Message
 	answers   both[<-chan answer]
 	cancel    context.CancelFunc
+	// waited is set for a campaign that was not the first.
+	waited bool
 }
 
 func (e exchange) String() string {
@@ -196,6 +198,9 @@ func (r *round) finish(e exchange) answer {
 		r.jsonAnswers++
 	}
 	narrow(e.request, answers[etcdSide].response, answers[quorateSide].response)
+	if e.waited {
+		normaliseVictory(answers[etcdSide].response, r.revision)
+	}
 	r.compare(e, answers)
 	if response, ok := answers[etcdSide].response.(hasHeader); ok {
 		r.revision = max(r.revision, response.GetHeader().GetRevision())

@@ -128,6 +128,14 @@ func (r *round) changeManyKeys() {
 	})
 }
 
+// notifyProgress leaves a watch idle until it gets a periodic notification.
+func (r *round) notifyProgress() {
+	e := r.begin(r.transport(), creation(&pb.WatchCreateRequest{Key: []byte("idle"), ProgressNotify: true, WatchId: r.Int64N(3)}))
+	defer e.cancel()
+	r.finish(e)
+	r.finish(e)
+}
+
 // watchLongHistory starts a watch at the oldest revision.
 func (r *round) watchLongHistory() {
 	w := r.openWatchStreams()

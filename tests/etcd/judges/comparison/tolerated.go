@@ -9,6 +9,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	electionpb "go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
+	lockpb "go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -30,6 +32,9 @@ func normalise(response proto.Message) {
 		keepPresence(&response.DbSize, &response.DbSizeInUse)
 		keepPresence(&response.Leader, &response.RaftIndex, &response.RaftTerm, &response.RaftAppliedIndex)
 	case *pb.MemberListResponse:
+		if response.Header != nil {
+			response.Header.Revision = 0
+		}
 		response.Members = slices.DeleteFunc(response.Members, func(m *pb.Member) bool { return m.ID != response.Header.GetMemberId() })
 		for _, m := range response.Members {
 			keepPresence(&m.ID)
@@ -49,14 +54,12 @@ func keepPresence[T int64 | uint64](numbers ...*T) {
 }
 
 // widen returns the request for etcd. Its ranges ask for whole records, and have no limit if their order can have ties. From the answer,
-// narrow computes exactly what Quorate must answer to the original.
+// narrow computes exactly what Quorate must answer to the original. A few other requests are replaced by one with the intended answer.
 func widen(request proto.Message) proto.Message {
 	widenRange := func(request *pb.RangeRequest) {
-		if request != nil {
-			request.KeysOnly = false
-			if request.SortTarget != pb.RangeRequest_KEY {
-				request.Limit = 0
-			}
+		request.KeysOnly = false
+		if request.SortTarget != pb.RangeRequest_KEY {
+			request.Limit = 0
 		}
 	}
 	switch original := request.(type) {
@@ -66,8 +69,24 @@ func widen(request proto.Message) proto.Message {
 		return wide
 	case *pb.TxnRequest:
 		wide := proto.CloneOf(original)
-		eachOperation(wide, func(op *pb.RequestOp) { widenRange(op.GetRequestRange()) })
+		eachOperation(wide, func(op *pb.RequestOp) {
+			if inner := op.GetRequestRange(); inner != nil {
+				widenRange(inner)
+				// etcd takes a negative revision as the current one only outside of transactions.
+				inner.Revision = max(inner.Revision, 0)
+			}
+		})
 		return wide
+	case *lockpb.UnlockRequest:
+		// etcd loses the code of this error.
+		if len(original.Key) == 0 {
+			return &pb.DeleteRangeRequest{}
+		}
+	case *pb.CompactionRequest:
+		// A new etcd accepts revision 0 once.
+		if original.Revision == 0 {
+			return &pb.CompactionRequest{Revision: -1}
+		}
 	}
 	return request
 }
@@ -143,12 +162,41 @@ func tied(target pb.RangeRequest_SortTarget, a, b *mvccpb.KeyValue) bool {
 	return bytes.Equal(a.Value, b.Value)
 }
 
-// normaliseEvent handles two cases of prev_kv. etcd has none at the compacted revision, and it may give one to a watch that did not ask,
-// because its watches share their events.
+// normaliseEvent handles the cases in which prev_kv differs.
 func normaliseEvent(watch *pb.WatchCreateRequest, compacted int64, reference, actual *mvccpb.Event) {
-	if !watch.GetPrevKv() {
+	revision := reference.Kv.ModRevision
+	switch {
+	case !watch.PrevKv:
+		// etcd's watches share their events, so one that did not ask may get it.
 		reference.PrevKv = nil
-	} else if reference.Kv.ModRevision == compacted && reference.PrevKv == nil {
+	case revision == compacted && reference.PrevKv == nil:
 		actual.PrevKv = nil
+	case actual.Type == mvccpb.Event_DELETE && actual.PrevKv.GetModRevision() == revision:
+		// One transaction has put and deleted the key. etcd gives the record from before the put.
+		if actual.PrevKv.Version == reference.PrevKv.GetVersion()+1 {
+			reference.PrevKv = actual.PrevKv
+		}
+	}
+}
+
+// normaliseError removes the copy of the message that etcd's gateway had up to 3.5, and that clients of those versions read.
+func normaliseError(body map[string]any) {
+	if text, ok := body["error"].(string); ok && text == body["message"] {
+		delete(body, "error")
+	}
+}
+
+// repeatClaim repeats a call of Lock or Campaign. Quorate then writes the key again, so etcd gets that write first.
+func (r *round) repeatClaim(request proto.Message, write *pb.PutRequest) {
+	if _, err := pb.NewKVClient(r.servers[etcdSide].Conn).Put(r.ctx, write); err != nil {
+		r.abort("etcd refused a put: %w", err)
+	}
+	r.call(request)
+}
+
+// normaliseVictory gives a campaign that has waited the revision at which it won. etcd reports the one at which it began.
+func normaliseVictory(reference proto.Message, revision int64) {
+	if won, ok := reference.(*electionpb.CampaignResponse); ok {
+		won.Header.Revision = revision
 	}
 }

@@ -118,6 +118,7 @@ func (t rawJSON) send(ctx context.Context, to *cluster.Member, request proto.Mes
 		}
 		kind := reply.Header.Get("Content-Type")
 		if reply.StatusCode != http.StatusOK || kind != "application/json" || m.streams && body["result"] == nil {
+			normaliseError(body)
 			return answer{failure: fmt.Sprintf("HTTP %d, %s: %s", reply.StatusCode, kind, encode(body))}
 		}
 		if m.streams {

@@ -10,6 +10,8 @@ import (
 	"github.com/quorate/quorate/tests/etcd/judges/cluster"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // gate is a proxy for the suite's client that compacts. It delays a compaction until the journal has the events that it would remove.
@@ -45,7 +47,12 @@ func pass[Response any](ctx context.Context, g *gate, call func(context.Context,
 		if m := g.cluster.Members[rand.N(agentCount)]; servesReads(ctx, m) {
 			ctx, cancel := context.WithTimeout(ctx, gateTimeout)
 			defer cancel()
-			return call(ctx, m.Conn)
+			response, err := call(ctx, m.Conn)
+			if code := status.Code(err); code == codes.DeadlineExceeded || code == codes.Canceled {
+				// With these codes, etcd's client would repeat even a write.
+				err = errors.New("no answer in time")
+			}
+			return response, err
 		}
 		if !cluster.Sleep(ctx, 20*time.Millisecond) {
 			return nil, ctx.Err()

@@ -17,13 +17,16 @@ import (
 	"go.uber.org/zap"
 )
 
-const linearizationLimit = 3 * time.Minute
+const linearizationLimit = time.Minute
 
 // judge demands Success from each check of the suite, which by itself also accepts a check that it has skipped.
 // If it finds no linearization, it draws the history in a file.
 func (h history) judge(diagram string) (err error) {
 	requests, err := h.rebuildLog()
 	if err != nil {
+		return err
+	}
+	if err := h.checkRevisionOrder(); err != nil {
 		return err
 	}
 	// The checker panics at an event that the log cannot explain.
@@ -34,7 +37,7 @@ func (h history) judge(diagram string) (err error) {
 	}()
 	logger := zap.NewExample(zap.IncreaseLevel(zap.ErrorLevel))
 	config := validate.Config{ExpectRevisionUnique: h.UniqueRevisions}
-	result := validate.ValidateAndReturnVisualize(logger, config, h.Reports, requests, linearizationLimit)
+	result := validate.ValidateAndReturnVisualize(logger, config, h.withoutIdleFailures(), requests, linearizationLimit)
 	if result.Linearization.Status == validate.Failure {
 		err = porcupine.VisualizePath(result.Linearization.Model, result.Linearization.Info, diagram)
 	}
@@ -133,10 +136,38 @@ func (h history) watchEvents() iter.Seq2[model.WatchRequest, *model.WatchEvent] 
 	}
 }
 
+// save writes the history for -replay.
 func (h history) save(folder string) error {
 	text, err := json.Marshal(h)
 	if err != nil {
 		return err
 	}
 	return os.WriteFile(filepath.Join(folder, "history.json"), text, 0o600)
+}
+
+// load reads what save has written.
+func load(folder string) (h history, err error) {
+	text, err := os.ReadFile(filepath.Join(folder, "history.json"))
+	if err == nil {
+		err = json.Unmarshal(text, &h)
+	}
+	// The types of inputs and outputs are not in the file, so they need a second pass.
+	var typed struct {
+		Reports []struct {
+			KeyValue []struct {
+				Input  model.EtcdRequest
+				Output model.MaybeEtcdResponse
+			}
+		}
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &typed)
+	}
+	for client, report := range typed.Reports {
+		for index, call := range report.KeyValue {
+			op := &h.Reports[client].KeyValue[index]
+			op.Input, op.Output, op.Metadata = call.Input, call.Output, call.Output
+		}
+	}
+	return h, err
 }

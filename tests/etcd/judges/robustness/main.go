@@ -23,6 +23,7 @@ var (
 	results  = flag.String("results", os.TempDir(), "folder in which a failed round leaves its files")
 	duration = flag.Duration("duration", 3*time.Minute, "least time with traffic, in all rounds together")
 	qps      = flag.Int("qps", 150, "most requests in a second")
+	replay   = flag.String("replay", "", "judge the history in the folder of a failed round again, without agents")
 	onEtcd   = flag.String("on-etcd", "", "etcd's server, to run in the place of Quorate as a test of this check")
 )
 
@@ -45,6 +46,16 @@ var workloads = []workload{
 func main() {
 	flag.Parse()
 	log.SetFlags(log.Ltime)
+	if *replay != "" {
+		h, err := load(*replay)
+		if err == nil {
+			err = h.judge(filepath.Join(*replay, "linearization.html"))
+		}
+		if err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
 	var total figures
 	var schedule []fault
 	for total.traffic < *duration {

@@ -52,9 +52,15 @@ func run(folder string) error {
 	if err != nil {
 		return err
 	}
-	output, runErr := goCommand("tool", "test2json", tests, "-test.v=test2json", "-test.timeout=30m", "-test.run="+*only,
+	output, err := os.Create(filepath.Join(folder, "tests.json"))
+	if err != nil {
+		return err
+	}
+	defer output.Close()
+	cmd := exec.Command("go", "tool", "test2json", tests, "-test.v=test2json", "-test.timeout=30m", "-test.run="+*only,
 		"-programs="+*programs, "-results="+folder, "-on-etcd="+*onEtcd, fmt.Sprint("-no-skips=", *noSkips))
-	return errors.Join(runErr, os.WriteFile(filepath.Join(folder, "tests.json"), output, 0o600), report(output))
+	cmd.Stdout, cmd.Stderr = output, os.Stderr
+	return errors.Join(cmd.Run(), report(output.Name()))
 }
 
 // build compiles the suite with one import changed. Go allows no overlay in its module cache, so copies of the files appear as a package

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -21,7 +22,11 @@ type test struct {
 	hasSubtests bool
 }
 
-func parse(output []byte) (map[string]*test, error) {
+func parse(file string) (map[string]*test, error) {
+	output, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
 	tests := map[string]*test{}
 	for line := range bytes.Lines(output) {
 		var event struct{ Action, Test, Output string }
@@ -58,8 +63,8 @@ func usesAgents(tests map[string]*test, name string) bool {
 }
 
 // report prints failures, skips and counts. It fails unless each test has passed or is in the list of skips.
-func report(output []byte) error {
-	tests, err := parse(output)
+func report(file string) error {
+	tests, err := parse(file)
 	if err != nil {
 		return err
 	}
