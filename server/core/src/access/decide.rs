@@ -178,13 +178,11 @@ impl AccessState {
                 let (path, _) = self.rules.space_of(parent(prefix)?)?;
                 return self.path_filter(subject).hides_all(prefix).then(|| Need::Path(path.clone(), PathAccess::See));
             }
-            Need::UseAll(prefix) => {
+            Need::SeeAll(prefix) | Need::UseAll(prefix) => {
+                let required = if matches!(need, Need::SeeAll(_)) { PathAccess::See } else { PathAccess::Use };
                 let enclosing = parent(prefix).and_then(|parent| self.rules.space_of(parent));
                 let inside = self.rules.spaces.iter().filter(|(path, _)| path.as_str().starts_with(prefix));
-                enclosing
-                    .into_iter()
-                    .chain(inside)
-                    .all(|(_, space)| self.space_access(subject, space) >= PathAccess::Use)
+                enclosing.into_iter().chain(inside).all(|(_, space)| self.space_access(subject, space) >= required)
             }
             Need::Enclosing(path) => {
                 let enclosing = parent(path.as_str()).and_then(|parent| self.rules.space_of(parent));

@@ -91,6 +91,8 @@ pub enum Need {
     Path(Path, PathAccess),
     /// Read access to at least some of the paths that begin with this text.
     Prefix(String),
+    /// Read access to every path with this prefix.
+    SeeAll(String),
     /// Write access to every path with this prefix.
     UseAll(String),
     /// Ownership of the space that encloses this path.
@@ -147,6 +149,7 @@ impl fmt::Display for Need {
             Self::Path(path, PathAccess::Use) => write!(f, "write access to {path}"),
             Self::Path(path, _) => write!(f, "read access to {path}"),
             Self::Prefix(prefix) => write!(f, "read access to {prefix}"),
+            Self::SeeAll(prefix) => write!(f, "read access to all of {prefix}"),
             Self::UseAll(prefix) if prefix.is_empty() => f.write_str("write access to all paths"),
             Self::UseAll(prefix) => write!(f, "write access to all of {prefix}"),
             Self::Enclosing(path) => write!(f, "ownership of a space around {path}"),

@@ -8,13 +8,14 @@ use core::{fmt, ops::BitOr};
 pub struct Features(pub u64);
 
 /// The features of this release and their names. A bit and its name never change, and are never reused.
-const FEATURE_NAMES: [(Features, &str); 6] = [
+const FEATURE_NAMES: [(Features, &str); 7] = [
     (Features::ACCESS_RULES, "access-rules"),
     (Features::TICKETS, "tickets"),
     (Features::VALUE_HISTORY, "value-history"),
     (Features::DAEMON_OPTIONS, "daemon-options"),
     (Features::FENCING, "fencing"),
     (Features::ROLES, "roles"),
+    (Features::ETCD_KEYS, "etcd-keys"),
 ];
 
 impl Features {
@@ -30,6 +31,8 @@ impl Features {
     pub const FENCING: Self = Self(1 << 4);
     /// Promoted roles and attributes. An agent without it would run the instances without any role.
     pub const ROLES: Self = Self(1 << 5);
+    /// The key space of etcd's clients. An agent without it would skip its changes, and leave it out of backups.
+    pub const ETCD_KEYS: Self = Self(1 << 6);
 
     /// All features of this release.
     #[must_use]

@@ -179,6 +179,10 @@ pub struct Profile {
     pub features: super::Features,
     /// Whether the node can represent its cluster in a cluster of clusters.
     pub seat: SeatAbility,
+    /// The URL at which etcd's clients reach the node; empty if it has no such listener.
+    pub etcd_url: String,
+    /// The address of the node's metrics, as `host:port`; empty if it serves none.
+    pub http_address: String,
 }
 
 /// The ability of a node to hold the seat of its site. Only the primary holds it.
@@ -205,8 +209,8 @@ impl SeatAbility {
 
 impl Default for Profile {
     fn default() -> Self {
-        let (candidacy, bootstrap_expect, labels, seat) = <_>::default();
-        Self { candidacy, bootstrap_expect, labels, seat, features: super::Features::known() }
+        let (candidacy, bootstrap_expect, labels, seat, etcd_url, http_address) = <_>::default();
+        Self { candidacy, bootstrap_expect, labels, seat, etcd_url, http_address, features: super::Features::known() }
     }
 }
 

@@ -1,9 +1,10 @@
 //! Usage per account: the number and the bytes of the values that each account wrote last. A lease that was granted
-//! without a value counts as an empty value.
+//! without a value counts as an empty value. The keys and leases of etcd's clients count like values.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
 use super::{
+    Machine,
     codec::{encode, put_field, take_field, take_numbers},
     leases,
     record::Record,
@@ -35,6 +36,7 @@ impl Accounts {
             accounts.add(&record.writer, record.size(&path));
         }
         leases::for_each(tables, |_, lease| accounts.add(lease.charged_account(), 0))?;
+        Machine::for_each_key_owner(tables, |account, size| accounts.add(account, size))?;
         Ok(accounts)
     }
 

@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use super::{
     INTERNAL_PREFIX, MAX_VALUE_BYTES,
     codec::{self, put_field, take_field, take_numbers},
+    etcd,
     head::{HEAD_KEY, HISTORY_KEY, STAGE_KEY},
     leases::Lease,
     record::Record,
@@ -20,10 +21,15 @@ const PIECE_BYTES: usize = 256 * 1024;
 pub const VALUE_TAG: u8 = b'v';
 pub const LEASE_TAG: u8 = b'l';
 pub const HEAD_TAG: u8 = b'h';
-/// The tag of each table. A backup has the first two.
-const TABLES: [(u8, Table); 9] = [
+pub const KEY_TAG: u8 = b'k';
+pub const KEY_LEASE_TAG: u8 = b't';
+pub const ETCD_HEAD_TAG: u8 = b'e';
+/// The tag of each table. A backup has the first four.
+const TABLES: [(u8, Table); 15] = [
     (VALUE_TAG, Table::Values),
     (LEASE_TAG, Table::Leases),
+    (KEY_TAG, Table::Keys),
+    (KEY_LEASE_TAG, Table::KeyLeases),
     (b'r', Table::Requests),
     (b's', Table::StagedValues),
     (b'c', Table::Chunks),
@@ -31,9 +37,13 @@ const TABLES: [(u8, Table); 9] = [
     (b'i', Table::Versions),
     (b'C', Table::StagedChunks),
     (b'L', Table::StagedLeases),
+    (b'U', Table::KeyChanges),
+    (b'I', Table::KeyVersions),
+    (b'K', Table::StagedKeys),
+    (b'T', Table::StagedKeyLeases),
 ];
-/// The tags of rows of `Meta` that a peer gets before the head.
-const COUNTERS: [(u8, &[u8]); 2] = [(b'g', STAGE_KEY), (b'H', HISTORY_KEY)];
+/// The tags of rows of `Meta` that precede the head. A backup has the first one.
+const COUNTERS: [(u8, &[u8]); 3] = [(ETCD_HEAD_TAG, etcd::HEAD_KEY), (b'g', STAGE_KEY), (b'H', HISTORY_KEY)];
 
 /// Progress of an export from tables that do not change meanwhile.
 #[derive(Debug)]
@@ -51,7 +61,7 @@ impl Export {
         Self { is_backup: false, table: 0, cursor: None }
     }
 
-    /// Begins an export of the users' values and leases.
+    /// Begins an export of the users' values, keys and leases.
     #[must_use]
     pub fn for_backup() -> Self {
         Self { is_backup: true, ..Self::for_peer() }
@@ -62,7 +72,7 @@ impl Export {
     /// # Errors
     /// Storage errors of the tables.
     pub fn next_piece(&mut self, tables: &dyn Tables) -> Result<Option<Vec<u8>>> {
-        let (selection, mut piece) = (if self.is_backup { &TABLES[..2] } else { &TABLES[..] }, Vec::new());
+        let (selection, mut piece) = (if self.is_backup { &TABLES[..4] } else { &TABLES[..] }, Vec::new());
         if self.table > selection.len() {
             return Ok(None);
         }
@@ -73,16 +83,21 @@ impl Export {
             match self.cursor.get_or_insert_with(|| Cursor::new(table, &[])).next(tables)? {
                 None => (self.table, self.cursor) = (self.table + 1, None),
                 Some((key, row)) if !self.is_backup => put_row(&mut piece, tag, &convert_key(table, &key), &row),
-                Some((path, row)) if table == Table::Values && !path.starts_with(INTERNAL_PREFIX.as_bytes()) => {
+                Some((path, row))
+                    if table == Table::Keys
+                        || table == Table::Values && !path.starts_with(INTERNAL_PREFIX.as_bytes()) =>
+                {
                     let record = Record::decode(&path, &row)?;
                     let whole = Record { tail: record.content(tables)?, content_number: 0, chunk_bytes: 0, ..record };
                     put_row(&mut piece, tag, &path, &whole.encode(&path));
                 }
-                Some((id, row)) if table == Table::Leases && !row.is_empty() => put_row(&mut piece, tag, &id, &row),
+                Some((id, row)) if matches!(table, Table::Leases | Table::KeyLeases) && !row.is_empty() => {
+                    put_row(&mut piece, tag, &id, &row)
+                }
                 Some(_) => {}
             }
         }
-        for (tag, key) in COUNTERS.into_iter().filter(|_| !self.is_backup) {
+        for (tag, key) in COUNTERS.into_iter().filter(|(tag, _)| !self.is_backup || *tag == ETCD_HEAD_TAG) {
             tables.get(Table::Meta, key)?.iter().for_each(|row| put_row(&mut piece, tag, &[], row));
         }
         put_row(&mut piece, HEAD_TAG, &[], tables.get(Table::Meta, HEAD_KEY)?.as_deref().unwrap_or(&[0; 32]));
@@ -118,7 +133,7 @@ pub fn import(tables: &mut dyn TablesMut, piece: &[u8]) -> Result<bool> {
     let mut is_last = false;
     for row in rows(piece) {
         let (tag, key, content) = row?;
-        if tag == VALUE_TAG {
+        if tag == VALUE_TAG || tag == KEY_TAG {
             Record::decode(key, content)?;
         }
         if let Some((_, table)) = TABLES.into_iter().find(|(known, _)| *known == tag) {
@@ -146,6 +161,9 @@ pub fn check_piece(piece: &[u8]) -> Result<()> {
                     && record.tail.len() <= MAX_VALUE_BYTES
             }
             (LEASE_TAG, id, row) => id.len() == 8 && Lease::decode(row).is_ok(),
+            (KEY_TAG, key, row) => etcd::is_valid_key(key, row)?,
+            (KEY_LEASE_TAG, id, row) => etcd::is_valid_lease(id, row),
+            (ETCD_HEAD_TAG, _, mut row) => take_numbers(&mut row).map(etcd::Head::from).is_ok(),
             (HEAD_TAG, _, mut row) => take_numbers::<4>(&mut row).is_ok(),
             _ => false,
         };

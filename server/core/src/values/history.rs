@@ -10,6 +10,9 @@ use super::{
     tables::{Cursor, Result, Table, Tables, TablesMut, damaged},
 };
 
+/// Maximum number of bytes that one revision adds to the history. A larger deletion ends the history instead, so that
+/// it needs no disk space (D5).
+pub const MAX_HISTORY_GROWTH: u64 = 4 * 1024 * 1024;
 /// Maximum number of rows that one log entry compacts. A chunk of 32 KiB counts as one row.
 const MAX_COMPACTED_ROWS: u64 = 1024;
 /// Bytes that a change takes in addition to its paths and its content.
@@ -21,7 +24,8 @@ fn version_key(path: &[u8], revision: u64) -> Vec<u8> {
     [path, &[0, 0], &revision.to_be_bytes()].concat()
 }
 
-fn size(path: &[u8], previous: Option<&Record>) -> u64 {
+/// Returns the bytes that a change takes in the history.
+pub fn size(path: &[u8], previous: Option<&Record>) -> u64 {
     OVERHEAD_BYTES + 2 * path.len() as u64 + previous.map_or(0, |record| record.size(&[]))
 }
 

@@ -4,6 +4,7 @@ use super::{
     ChangesSince, Cleanup, Leadership, LeaseTimes, Limit, MAX_LEASES, MAX_TOTAL_BYTES, MAX_VALUES, Outcome, Poll,
     ValuesChange,
     accounts::Accounts,
+    etcd,
     head::{self, Head},
     history,
     leases::Lease,
@@ -73,12 +74,36 @@ pub struct Usage {
     pub requests: u64,
     /// Index of the last log entry that was applied.
     pub applied: u64,
+    /// The key space of etcd's clients.
+    pub etcd: etcd::Head,
+}
+
+impl Usage {
+    /// Returns the bytes of the values and keys, with their history.
+    #[must_use]
+    pub fn total_bytes(&self) -> u64 {
+        self.bytes + self.history_bytes + self.etcd.bytes + self.etcd.history_bytes
+    }
+
+    /// Returns the number of values and keys.
+    #[must_use]
+    pub fn total_count(&self) -> u64 {
+        self.count + self.etcd.count
+    }
+
+    /// Returns the number of leases of values and keys.
+    #[must_use]
+    pub fn total_leases(&self) -> u64 {
+        self.leases + self.etcd.leases
+    }
 }
 
 /// The state in memory that belongs to one set of tables. All its errors are storage errors of the tables.
 #[derive(Clone, Debug, Default)]
 pub struct Machine {
     pub(super) head: Head,
+    /// None until the key space of etcd's clients is used.
+    pub(super) etcd: Option<etcd::Head>,
     pub(super) accounts: Accounts,
     pub(super) recent: ChangeCache,
     /// The timers, while this node leads.
@@ -99,6 +124,7 @@ impl Machine {
         let [_, _, _, staged_bytes] = head::read(tables, head::STAGE_KEY)?.unwrap_or_default();
         Ok(Self {
             head,
+            etcd: etcd::Head::load(tables)?,
             accounts,
             recent: ChangeCache::new(head.revision, cache_bytes),
             schedule: None,
@@ -117,6 +143,7 @@ impl Machine {
     /// Writes the counters. The tables must not be committed or read without them.
     pub fn flush(&self, tables: &mut dyn TablesMut) -> Result<()> {
         Head { next_request: self.requests.next, ..self.head }.store(tables)?;
+        self.etcd.iter().try_for_each(|head| head.store(tables))?;
         self.accounts.store(tables)
     }
 
@@ -133,6 +160,7 @@ impl Machine {
             leases,
             requests: self.requests.count(),
             applied,
+            etcd: self.etcd.unwrap_or_default(),
         }
     }
 
@@ -144,12 +172,8 @@ impl Machine {
 
     /// Applies an entry. An entry that was already applied changes nothing, and its outcome is [`Outcome::Forgotten`].
     pub fn apply(&mut self, tables: &mut dyn TablesMut, entry: Entry, command: Command<'_>) -> Result<Outcome> {
-        if entry.index <= self.head.applied {
+        if !self.begin_entry(entry) {
             return Ok(Outcome::Forgotten);
-        }
-        self.head.applied = entry.index;
-        if entry.has_history && !self.head.has_history {
-            (self.head.has_history, self.head.oldest) = (true, self.head.revision);
         }
         match command {
             Command::Change(change) => {
@@ -167,6 +191,18 @@ impl Machine {
             Command::Activate { id, is_same_cluster } => self.activate(tables, id, is_same_cluster, entry.time)?,
         }
         Ok(Outcome::Done { revision: self.head.revision, changed: 0, lease: 0 })
+    }
+
+    /// Advances to an entry, and returns whether it is new.
+    pub(super) fn begin_entry(&mut self, entry: Entry) -> bool {
+        if entry.index <= self.head.applied {
+            return false;
+        }
+        self.head.applied = entry.index;
+        if entry.has_history && !self.head.has_history {
+            (self.head.has_history, self.head.oldest) = (true, self.head.revision);
+        }
+        true
     }
 
     /// Returns the first response to a request, if it is stored.
@@ -269,10 +305,10 @@ impl Machine {
             let revocation = ValuesChange { revoke: Some(*id), ..ValuesChange::default() };
             Transaction::new(self, tables).run(&revocation, WallTime::default())?;
         }
-        Ok(())
+        cleanup.etcd.iter().try_for_each(|cleanup| self.clean_up_etcd(tables, cleanup))
     }
 
-    fn take_schedule(&mut self, tables: &dyn Tables, term: u64) -> Result<Schedule> {
+    pub(super) fn take_schedule(&mut self, tables: &dyn Tables, term: u64) -> Result<Schedule> {
         self.schedule.take().filter(|schedule| schedule.term == term).map_or_else(|| Schedule::load(tables, term), Ok)
     }
 
@@ -288,7 +324,7 @@ impl Machine {
             return Ok(Poll::Wait(None));
         }
         let schedule = self.take_schedule(tables, term)?;
-        self.schedule.insert(schedule).poll(tables, &self.head, &self.requests, now, is_disk_full)
+        self.schedule.insert(schedule).poll(tables, (&self.head, self.etcd), &self.requests, now, is_disk_full)
     }
 
     /// Reads or renews a lease of an account. The leader must have confirmed its term after the request arrived.
@@ -302,7 +338,7 @@ impl Machine {
     ) -> Result<Option<LeaseTimes>> {
         let Some(lease) = Lease::get_for_account(tables, id, account.as_bytes())? else { return Ok(None) };
         let schedule = self.take_schedule(tables, leader.term)?;
-        Ok(self.schedule.insert(schedule).lease(leader.now, id, lease.ttl, renew))
+        Ok(self.schedule.insert(schedule).leases.lease(leader.now, id, lease.ttl, renew))
     }
 }
 

@@ -7,15 +7,19 @@
 //!
 //! Until a cluster uses the feature `value-history`, the machine decides and stores exactly as release 0.3.0 does
 //! (*format 1*). The first entry after that raises the format to 2. No row is rewritten: earlier rows stay valid.
+//! The module [`etcd`] keeps a second key space in the same tables.
 
 mod accounts;
 mod change;
 mod codec;
+mod delayed_counter;
+pub mod etcd;
 mod export;
 mod feed;
 mod fences;
 mod head;
 mod history;
+mod lease_timers;
 mod leases;
 mod machine;
 mod read;
@@ -36,11 +40,12 @@ pub use change::{
 pub use export::{Export, check_piece, import};
 pub use feed::{Feed, FeedMessage};
 pub use fences::{FencedWrites, QueuePosition, Scope};
+pub use lease_timers::LeaseTimes;
 pub use machine::{Command, Entry, Machine, Usage};
 pub use read::{Page, Query, Reader, RevisionUnavailable, Value};
 pub use recent::{ChangeEvent, ChangesSince};
 pub use requests::RETRY_WINDOW;
-pub use schedule::{Cleanup, Leadership, LeaseTimes, Poll};
+pub use schedule::{Cleanup, Leadership, Poll};
 pub use tables::{MemoryTables, Row, StorageError, Table, Tables, TablesMut};
 
 /// Prefix of the cluster's own values. They have no history, and only reads of exactly this prefix show them. No backup has them.

@@ -37,7 +37,11 @@ pub struct Record {
 impl Record {
     /// Returns the current version of a path.
     pub fn current(tables: &dyn Tables, path: &[u8]) -> Result<Option<Self>> {
-        tables.get(Table::Values, path)?.map(|row| Self::decode(path, &row)).transpose()
+        Self::get(tables, Table::Values, path)
+    }
+
+    pub fn get(tables: &dyn Tables, table: Table, key: &[u8]) -> Result<Option<Self>> {
+        tables.get(table, key)?.map(|row| Self::decode(key, &row)).transpose()
     }
 
     pub fn encode(&self, path: &[u8]) -> Vec<u8> {

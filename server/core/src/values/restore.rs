@@ -5,7 +5,7 @@ use super::{
     INTERNAL_PREFIX, Machine,
     accounts::Accounts,
     codec::{encode, key, take_numbers},
-    export::{self, HEAD_TAG, LEASE_TAG, VALUE_TAG},
+    export::{self, ETCD_HEAD_TAG, HEAD_TAG, KEY_LEASE_TAG, KEY_TAG, LEASE_TAG, VALUE_TAG},
     head::{self, STAGE_KEY},
     leases,
     record::Record,
@@ -23,6 +23,7 @@ impl Machine {
     pub(super) fn stage(&mut self, tables: &mut dyn TablesMut, id: u64, number: u64, piece: &[u8]) -> Result<()> {
         let [mut count, mut bytes] = match head::read(tables, STAGE_KEY)? {
             _ if number == 0 => {
+                self.discard_staged_keys(tables)?;
                 STAGED_TABLES.into_iter().try_for_each(|(staged, _)| tables.clear(staged)).map(|()| [0; 2])?
             }
             Some([staged_id, next, count, bytes]) if (staged_id, next) == (id, number) => [count, bytes],
@@ -37,6 +38,11 @@ impl Machine {
                 (HEAD_TAG, _, mut row) if self.head.has_history => {
                     [_, self.head.staged_revision] = take_numbers(&mut row)?
                 }
+                (KEY_TAG, key, row) if tables.get(Table::StagedKeys, key)?.is_none() => {
+                    bytes += self.stage_key(tables, key, row)?;
+                }
+                (KEY_LEASE_TAG, id, lease) => Self::stage_key_lease(tables, id, lease)?,
+                (ETCD_HEAD_TAG, _, row) => self.stage_etcd_head(row)?,
                 _ => {}
             }
         }
@@ -84,6 +90,7 @@ impl Machine {
         }
         let revision = head.revision.max(core::mem::take(&mut head.staged_revision)) + 1;
         self.continue_at(revision);
+        self.activate_keys(tables, !is_same_cluster)?;
         if self.head.has_history && !is_same_cluster {
             self.skip_revisions(time);
             if was_written {
@@ -102,6 +109,9 @@ impl Machine {
     /// Skips all revisions that another copy of these values may have issued (D4).
     pub fn skip_revisions(&mut self, time: WallTime) {
         self.continue_at(skip_numbers(self.head.revision, time, REVISIONS_PER_SECOND));
+        self.etcd
+            .iter_mut()
+            .for_each(|head| head.continue_after(skip_numbers(head.revision, time, REVISIONS_PER_SECOND)));
     }
 
     /// Sets the revision, so that all watches begin again with a snapshot.

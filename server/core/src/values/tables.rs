@@ -36,6 +36,18 @@ pub enum Table {
     StagedChunks,
     /// `Leases` of a restore in progress.
     StagedLeases,
+    /// Key of etcd's clients: the current record.
+    Keys,
+    /// `Leases` of the keys.
+    KeyLeases,
+    /// Revision and number of a change: its key, and the record that it replaced.
+    KeyChanges,
+    /// Key, revision and number: nothing. It is the index of `KeyChanges`.
+    KeyVersions,
+    /// `Keys` of a restore in progress.
+    StagedKeys,
+    /// `KeyLeases` of a restore in progress.
+    StagedKeyLeases,
 }
 
 /// Failure of the storage. The state machine must be loaded again after such a failure.

@@ -5,17 +5,13 @@ use alloc::{collections::BTreeSet, vec::Vec};
 use super::{
     ChangeEvent, INTERNAL_PREFIX, LeaseGrant, Machine, Outcome, PathRange, Value, ValueMeta, ValuesChange,
     codec::{self, key},
-    history,
+    history::{self, MAX_HISTORY_GROWTH},
     leases::{self, Lease},
     recent::MAX_CHANGES,
     record::Record,
     tables::{Cursor, Result, Table, TablesMut},
 };
 use crate::types::WallTime;
-
-/// Maximum number of bytes that one revision adds to the history. A larger deletion ends the history instead, so that
-/// it needs no disk space (D5).
-const MAX_HISTORY_GROWTH: u64 = 4 * 1024 * 1024;
 
 pub struct Transaction<'a> {
     machine: &'a mut Machine,
@@ -145,12 +141,12 @@ impl<'a> Transaction<'a> {
         self.tables.insert(Table::Leases, &key(id, &[]), &lease.encode())?;
         self.machine.head.leases += 1;
         self.machine.accounts.add(lease.charged_account(), 0);
-        self.machine.schedule.iter_mut().for_each(|schedule| schedule.add(id, ttl));
+        self.machine.schedule.iter_mut().for_each(|schedule| schedule.leases.add(id, ttl));
         Ok(id)
     }
 
     fn revoke(&mut self, id: u64) -> Result<()> {
-        self.machine.schedule.iter_mut().for_each(|schedule| schedule.remove(id));
+        self.machine.schedule.iter_mut().for_each(|schedule| schedule.leases.remove(id));
         let Some(lease) = Lease::get(self.tables, id)? else { return Ok(()) };
         let mut cursor = Cursor::new(Table::Leases, &key(id, &[0]));
         while let Some((key, _)) = cursor.next(self.tables)?

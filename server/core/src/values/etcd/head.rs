@@ -1,0 +1,100 @@
+//! Counters of the key space, which are kept in the table `Meta`.
+
+use crate::values::{
+    MAX_TOTAL_BYTES,
+    codec::encode,
+    head::read,
+    tables::{Result, Table, Tables, TablesMut},
+};
+
+/// Key of the counters. The row exists from the first change of the key space on.
+pub const HEAD_KEY: &[u8] = b"etcd";
+/// Maximum of [`Head::quota_bytes`].
+pub const QUOTA_BYTES: u64 = MAX_TOTAL_BYTES;
+/// Bytes that a key takes in addition to its name and its value.
+pub const KEY_OVERHEAD_BYTES: u64 = 96;
+
+/// The revisions and the size of the key space.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Head {
+    /// Revision of the last change. An unused key space is at revision 1.
+    pub revision: u64,
+    /// The oldest revision that clients may read, or 0.
+    pub compacted: u64,
+    /// The history has all changes from this revision on. It lags behind `compacted`, for reads that are under way.
+    pub history_from: u64,
+    /// Number of keys.
+    pub count: u64,
+    /// Bytes of all keys and values.
+    pub bytes: u64,
+    /// Bytes of the history.
+    pub history_bytes: u64,
+    /// Number of leases.
+    pub leases: u64,
+    /// Revision of the backup that is being restored, or 0.
+    pub staged_revision: u64,
+    /// Whether an import lacks its last batch. Clients must not take a part of their keys for all.
+    pub is_incomplete: bool,
+    /// The same for the backup that is being restored.
+    pub is_staged_incomplete: bool,
+}
+
+impl Default for Head {
+    fn default() -> Self {
+        Self::from([1, 0, 0, 0, 0, 0, 0, 0, 0, 0])
+    }
+}
+
+impl From<[u64; 10]> for Head {
+    fn from(numbers: [u64; 10]) -> Self {
+        let [revision, compacted, history_from, count, bytes, history_bytes, leases, staged_revision, ..] = numbers;
+        let [is_incomplete, is_staged_incomplete] = [numbers[8] != 0, numbers[9] != 0];
+        Self {
+            revision,
+            compacted,
+            history_from,
+            count,
+            bytes,
+            history_bytes,
+            leases,
+            staged_revision,
+            is_incomplete,
+            is_staged_incomplete,
+        }
+    }
+}
+
+impl Head {
+    /// Reads the counters; none if the key space was never used.
+    pub(in crate::values) fn load(tables: &dyn Tables) -> Result<Option<Self>> {
+        Ok(read(tables, HEAD_KEY)?.map(Self::from))
+    }
+
+    pub(in crate::values) fn store(&self, tables: &mut dyn TablesMut) -> Result<()> {
+        let Self { revision, compacted, history_from, count, bytes, history_bytes, leases, staged_revision, .. } =
+            *self;
+        let counters =
+            encode([revision, compacted, history_from, count, bytes, history_bytes, leases, staged_revision]);
+        let flags = encode([self.is_incomplete.into(), self.is_staged_incomplete.into()]);
+        tables.insert(Table::Meta, HEAD_KEY, &[counters, flags].concat())
+    }
+
+    /// Returns the bytes that count towards the quota.
+    #[must_use]
+    pub fn quota_bytes(&self) -> u64 {
+        self.bytes + self.count * KEY_OVERHEAD_BYTES
+    }
+
+    /// Returns the oldest revision at which a new watch may start.
+    #[must_use]
+    pub fn oldest_watch(&self) -> u64 {
+        self.compacted.max(self.history_from)
+    }
+
+    /// Continues after this revision, and makes all clients read the keys again. A watch that has seen everything waits for the next
+    /// revision, so that one is compacted too.
+    pub(in crate::values) fn continue_after(&mut self, revision: u64) {
+        let revision = self.revision.max(revision) + 2;
+        (self.revision, self.compacted, self.history_from) = (revision, revision, revision);
+    }
+}

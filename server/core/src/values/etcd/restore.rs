@@ -1,0 +1,119 @@
+//! The keys in a restore: they are staged beside the existing ones, and replace them together with the values (D3, D4).
+
+use super::{
+    Head, MAX_LEASE_SECONDS, MAX_REQUEST_BYTES,
+    leases::{self, Lease, LeaseKeys},
+};
+use crate::values::{
+    Machine,
+    codec::take_numbers,
+    record::Record,
+    tables::{Cursor, Result, Table, Tables, TablesMut},
+};
+
+/// Returns whether a key of a backup can be stored.
+pub fn is_valid_key(key: &[u8], row: &[u8]) -> Result<bool> {
+    let record = Record::decode(key, row)?;
+    Ok(!key.is_empty() && record.chunk_bytes == 0 && record.tail.len() <= MAX_REQUEST_BYTES)
+}
+
+/// Returns whether a lease of a backup can be stored.
+pub fn is_valid_lease(id: &[u8], row: &[u8]) -> bool {
+    id.len() == 8 && Lease::decode(row).is_ok_and(|lease| lease.seconds <= MAX_LEASE_SECONDS)
+}
+
+impl Machine {
+    /// Stages a key, and returns its size.
+    pub(in crate::values) fn stage_key(&mut self, tables: &mut dyn TablesMut, key: &[u8], row: &[u8]) -> Result<u64> {
+        let mut record = Record::decode(key, row)?;
+        let content = core::mem::take(&mut record.tail);
+        record.set_content(tables, Table::StagedChunks, &mut self.head, &content)?;
+        if record.meta.lease != 0 {
+            tables.insert(Table::StagedKeyLeases, &leases::row_key(record.meta.lease.cast_signed(), key), &[])?;
+        }
+        tables.insert(Table::StagedKeys, key, &record.encode(key))?;
+        Ok(record.size(key))
+    }
+
+    pub(in crate::values) fn stage_key_lease(tables: &mut dyn TablesMut, id: &[u8], row: &[u8]) -> Result<()> {
+        tables.insert(Table::StagedKeyLeases, id, &Lease { index: 0, ..Lease::decode(row)? }.encode())
+    }
+
+    pub(in crate::values) fn stage_etcd_head(&mut self, mut row: &[u8]) -> Result<()> {
+        let (staged, head) = (Head::from(take_numbers(&mut row)?), self.etcd.get_or_insert_default());
+        (head.staged_revision, head.is_staged_incomplete) = (staged.revision, staged.is_incomplete);
+        Ok(())
+    }
+
+    pub(in crate::values) fn discard_staged_keys(&mut self, tables: &mut dyn TablesMut) -> Result<()> {
+        self.etcd.iter_mut().for_each(|head| (head.staged_revision, head.is_staged_incomplete) = (0, false));
+        [Table::StagedKeys, Table::StagedKeyLeases].into_iter().try_for_each(|staged| tables.clear(staged))
+    }
+
+    /// Replaces the keys by the staged ones, whose chunks the caller activates. `is_foreign` marks the backup of another cluster.
+    pub(in crate::values) fn activate_keys(&mut self, tables: &mut dyn TablesMut, is_foreign: bool) -> Result<()> {
+        let Some(old) = self.etcd else { return Ok(()) };
+        let mut head = Head { revision: old.revision, is_incomplete: old.is_staged_incomplete, ..Head::default() };
+        head.continue_after(old.staged_revision);
+        let mut cursor = Cursor::new(Table::StagedKeys, &[]);
+        while let Some((key, row)) = cursor.next(tables)? {
+            let mut record = Record::decode(&key, &row)?;
+            (head.count, head.bytes) = (head.count + 1, head.bytes + record.size(&key));
+            // Both clusters have counted from 1, so a client may know another value under this revision.
+            if is_foreign && is_ambiguous(tables, &key, &record)? {
+                record.meta.modified = head.revision;
+                tables.insert(Table::StagedKeys, &key, &record.encode(&key))?;
+            }
+        }
+        expire_changed_leases(tables)?;
+        tables.rename(Table::StagedKeys, Table::Keys)?;
+        tables.rename(Table::StagedKeyLeases, Table::KeyLeases)?;
+        [Table::KeyChanges, Table::KeyVersions].into_iter().try_for_each(|table| tables.clear(table))?;
+        leases::for_each(tables, |_, _| head.leases += 1)?;
+        self.etcd = Some(head);
+        Ok(())
+    }
+
+    /// Visits the owner and the size of each key and each lease.
+    pub(in crate::values) fn for_each_key_owner(tables: &dyn Tables, mut visit: impl FnMut(&[u8], u64)) -> Result<()> {
+        let mut cursor = Cursor::new(Table::Keys, &[]);
+        while let Some((key, row)) = cursor.next(tables)? {
+            let record = Record::decode(&key, &row)?;
+            visit(&record.writer, record.size(&key));
+        }
+        leases::for_each(tables, |_, lease| visit(&lease.owner, 0))
+    }
+}
+
+/// Makes each staged lease expire at once that has other keys now. Its client would otherwise go on renewing it, while it has lost a
+/// lock or holds one that it has released (S1).
+fn expire_changed_leases(tables: &mut dyn TablesMut) -> Result<()> {
+    let mut current = alloc::vec::Vec::new();
+    leases::for_each(tables, |id, _| current.push(id))?;
+    for id in current {
+        let row_key = leases::row_key(id, &[]);
+        if let Some(row) = tables.get(Table::StagedKeyLeases, &row_key)?
+            && !has_same_keys(tables, id)?
+        {
+            tables.insert(Table::StagedKeyLeases, &row_key, &Lease { seconds: 0, ..Lease::decode(&row)? }.encode())?;
+        }
+    }
+    Ok(())
+}
+
+fn has_same_keys(tables: &dyn Tables, id: i64) -> Result<bool> {
+    let (mut current, mut staged) = (LeaseKeys::new(id), LeaseKeys::in_table(Table::StagedKeyLeases, id));
+    let created = |table, key: &[u8]| Ok(Record::get(tables, table, key)?.map(|record| record.meta.created));
+    loop {
+        match (current.next(tables)?, staged.next(tables)?) {
+            (Some(a), Some(b)) if a == b && created(Table::Keys, &a)? == created(Table::StagedKeys, &b)? => {}
+            (a, b) => return Ok(a.is_none() && b.is_none()),
+        }
+    }
+}
+
+fn is_ambiguous(tables: &dyn Tables, key: &[u8], staged: &Record) -> Result<bool> {
+    let current = Record::get(tables, Table::Keys, key)?.map(|record| record.meta);
+    Ok(current
+        .is_some_and(|meta| meta != staged.meta && (meta.created..=meta.modified).contains(&staged.meta.modified)))
+}

@@ -1,0 +1,112 @@
+//! Backups, copies for peers, and imports.
+
+use super::*;
+use crate::values::{Export, check_piece, import};
+
+fn pieces(store: &Store, mut export: Export) -> Vec<Vec<u8>> {
+    core::iter::from_fn(|| export.next_piece(&store.tables).unwrap()).collect()
+}
+
+fn restore(store: &mut Store, backup: &[Vec<u8>], is_same_cluster: bool) {
+    for (piece, number) in backup.iter().zip(0..) {
+        check_piece(piece).unwrap();
+        store.run(Command::Stage { id: 1, number, piece });
+    }
+    store.run(Command::Activate { id: 1, is_same_cluster });
+}
+
+fn sample() -> Store {
+    let mut store = Store::default();
+    store.apply(ChangeKind::Grant { id: 5, seconds: 2 }).unwrap();
+    [put("a", b"1", 0), put("a", &[2; 400_000], 0), put("b", b"", 5)]
+        .into_iter()
+        .for_each(|put| assert!(store.write(put).is_ok()));
+    store
+}
+
+#[test]
+fn d3_restore_gives_the_keys_and_leases_of_the_backup() {
+    let source = sample();
+    let backup = pieces(&source, Export::for_backup());
+    let mut later = source.clone();
+    later.write(put("c", &[3; 5000], 5)).unwrap();
+    for (mut store, is_same_cluster) in [(later, true), (Store::default(), false)] {
+        let seen = store.head().revision.max(source.head().revision);
+        restore(&mut store, &backup, is_same_cluster);
+        assert_eq!(store.all_at(0), source.all_at(0));
+        assert_eq!(
+            store.events_from(seen + 1),
+            Events::Unavailable(store.head().revision),
+            "a watch misses the restore"
+        );
+        store.pass(2250);
+        assert_eq!(store.names(), ["a"]);
+    }
+}
+
+#[test]
+fn s1_restore_ends_the_leases_whose_keys_it_changes() {
+    let mut store = Store::default();
+    for id in 1..=4 {
+        store.apply(ChangeKind::Grant { id, seconds: 600 }).unwrap();
+    }
+    [put("kept", b"", 1), put("released", b"", 2), put("retaken", b"", 3)]
+        .into_iter()
+        .for_each(|put| assert!(store.write(put).is_ok()));
+    let backup = pieces(&store, Export::for_backup());
+    store.write(Operation::Delete { range: KeyRange::prefix(b"re"), with_previous: false }).unwrap();
+    [put("kept", b"new", 1), put("retaken", b"", 3), put("taken", b"", 4)]
+        .into_iter()
+        .for_each(|put| assert!(store.write(put).is_ok()));
+    restore(&mut store, &backup, true);
+    let leader = store.leader();
+    let renews =
+        |id| store.machine.etcd_lease(&store.tables, leader, (id, LeaseUser::Any), true).unwrap().times.is_some();
+    assert_eq!([1, 2, 3, 4].map(renews), [true, false, false, false]);
+    store.pass(0);
+    assert_eq!((store.names(), store.head().leases), (["kept".into()].into(), 1));
+}
+
+#[test]
+fn d4_backup_without_keys_deletes_them_at_a_higher_revision() {
+    let mut store = sample();
+    restore(&mut store, &pieces(&Store::default(), Export::for_backup()), true);
+    assert_eq!((store.names().len(), store.head().leases, store.head().revision), (0, 0, 6));
+}
+
+#[test]
+fn peer_gets_the_keys_with_their_history() {
+    let (source, mut copy) = (sample(), Store::default());
+    pieces(&source, Export::for_peer()).iter().for_each(|piece| drop(import(&mut copy.tables, piece)));
+    Machine::finish_import(&mut copy.tables).unwrap();
+    copy.machine = Machine::load(&copy.tables, 0).unwrap();
+    assert_eq!((copy.head(), copy.events_from(1)), (source.head(), source.events_from(1)));
+}
+
+#[test]
+fn import_keeps_revisions_and_refuses_to_mix() {
+    let keys = sample().all_at(0).unwrap();
+    let first = Import { source_revision: 90, leases: [(5, 2)].into(), keys: keys[..1].into(), ..Import::default() };
+    let mut store = Store::default();
+    store.write(put("old", &[0; 5000], 0)).unwrap();
+    assert_eq!(store.apply(ChangeKind::Import(first.clone())), Err(Error::ImportConflict));
+    let expected_revision =
+        store.apply(ChangeKind::Import(Import { replaces: true, has_more: true, ..first })).unwrap().revision;
+    let mut restored = Store::default();
+    restore(&mut restored, &pieces(&store, Export::for_backup()), false);
+    assert_eq!(
+        [store.all_at(0).err(), store.write(delete_all()).err(), restored.all_at(0).err()],
+        [Some(Error::Incomplete); 3]
+    );
+    store.pass(5000);
+    let second = ChangeKind::Import(Import {
+        expected_revision,
+        source_revision: 90,
+        keys: keys[1..].into(),
+        ..Import::default()
+    });
+    assert!(store.apply(second.clone()).unwrap().revision > 90);
+    assert_eq!((store.apply(second), store.all_at(0)), (Err(Error::ImportConflict), Ok(keys)));
+    store.pass(2250);
+    assert_eq!(store.names(), ["a"]);
+}
