@@ -36,3 +36,33 @@ pub mod store {
         include!("gen/quorate.store.v1.rs");
     }
 }
+
+/// The part of etcd's v3 protocol that agents serve.
+pub mod etcd {
+    /// The encoded `FileDescriptorSet` of its packages, without comments.
+    pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!("gen/etcd_descriptors.bin");
+
+    /// Keys and events.
+    #[allow(missing_docs, clippy::all, clippy::pedantic, unused_qualifications, rustdoc::all)]
+    pub mod mvccpb {
+        include!("gen/mvccpb.rs");
+    }
+
+    /// The main services.
+    #[allow(missing_docs, clippy::all, clippy::pedantic, unused_qualifications, rustdoc::all)]
+    pub mod etcdserverpb {
+        include!("gen/etcdserverpb.rs");
+    }
+
+    /// Locks.
+    #[allow(missing_docs, clippy::all, clippy::pedantic, unused_qualifications, rustdoc::all)]
+    pub mod v3lockpb {
+        include!("gen/v3lockpb.rs");
+    }
+
+    /// Elections.
+    #[allow(missing_docs, clippy::all, clippy::pedantic, unused_qualifications, rustdoc::all)]
+    pub mod v3electionpb {
+        include!("gen/v3electionpb.rs");
+    }
+}

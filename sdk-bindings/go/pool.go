@@ -34,6 +34,7 @@ type Stubs struct {
 	Admin      v1.AdminServiceClient
 	Barriers   v1.BarrierServiceClient
 	Elections  v1.ElectionServiceClient
+	Etcd       v1.EtcdServiceClient
 	Events     v1.EventServiceClient
 	Fencing    v1.FencingServiceClient
 	Hierarchy  v1.HierarchyServiceClient
@@ -94,6 +95,7 @@ func newPool(options Options) (*pool, error) {
 			Admin:      v1.NewAdminServiceClient(conn),
 			Barriers:   v1.NewBarrierServiceClient(conn),
 			Elections:  v1.NewElectionServiceClient(conn),
+			Etcd:       v1.NewEtcdServiceClient(conn),
 			Events:     v1.NewEventServiceClient(conn),
 			Fencing:    v1.NewFencingServiceClient(conn),
 			Hierarchy:  v1.NewHierarchyServiceClient(conn),

@@ -22,6 +22,7 @@ const FILES: &[&str] = &[
     "quorate/v1/session.proto",
     "quorate/v1/name.proto",
     "quorate/v1/value.proto",
+    "quorate/v1/etcd.proto",
     "quorate/v1/lock.proto",
     "quorate/v1/election.proto",
     "quorate/v1/barrier.proto",
@@ -38,10 +39,14 @@ const FILES: &[&str] = &[
     "quorate/peer/v1/peer.proto",
     "quorate/store/v1/access.proto",
     "quorate/store/v1/fencing.proto",
+    "quorate/store/v1/etcd.proto",
     "quorate/store/v1/database.proto",
     "quorate/store/v1/seat.proto",
     "quorate/store/v1/admission.proto",
 ];
+
+/// The schema of etcd's protocol.
+const ETCD_FILES: [&str; 4] = ["etcd/kv.proto", "etcd/rpc.proto", "etcd/lock.proto", "etcd/election.proto"];
 
 /// The packages that are not public. Their messages are stored in files, or can come from any sender that knows the
 /// port and so are decoded with limits.
@@ -91,7 +96,19 @@ fn generate(root: &Path) -> Result<BTreeMap<PathBuf, Vec<u8>>> {
     // The transport opens its connections itself.
     let internal = stubs().codec_path("crate::codec::PeerCodec").build_transport(false);
     internal.compile_fds_with_config(peer, config).context("cannot generate the stubs for peers")?;
+    generate_etcd(root, out)?;
     read_all(out)
+}
+
+/// Generates the stubs of etcd's protocol, and the descriptor set from which its JSON gateway converts messages.
+fn generate_etcd(root: &Path, out: &Path) -> Result<()> {
+    let mut compiler = protox::Compiler::new([root])?;
+    compiler.open_files(ETCD_FILES)?;
+    fs::write(out.join("etcd_descriptors.bin"), compiler.encode_file_descriptor_set())?;
+    let mut compiler = protox::Compiler::new([root])?;
+    compiler.include_source_info(true).open_files(ETCD_FILES)?;
+    let stubs = tonic_prost_build::configure().out_dir(out).codec_path("crate::public_codec::PublicCodec");
+    stubs.build_transport(false).compile_fds(compiler.file_descriptor_set()).context("cannot generate etcd's stubs")
 }
 
 fn read_all(folder: &Path) -> Result<BTreeMap<PathBuf, Vec<u8>>> {

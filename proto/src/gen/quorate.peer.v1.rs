@@ -3981,6 +3981,12 @@ pub struct Report {
     /// If it is able: a number that nodes share which would be the same member above.
     #[prost(uint64, tag = "19")]
     pub seat_identity: u64,
+    /// URL of the node's listener for etcd's clients; empty if it has none.
+    #[prost(string, tag = "20")]
+    pub etcd_url: ::prost::alloc::string::String,
+    /// Address of the node's metrics as `host:port`; empty if it serves none.
+    #[prost(string, tag = "21")]
+    pub http_address: ::prost::alloc::string::String,
 }
 impl ::prost::Name for Report {
     const NAME: &'static str = "Report";

@@ -771,6 +771,330 @@ impl ProofKind {
         }
     }
 }
+/// A change of the key space.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EtcdChange {
+    /// True if the author may use only its own leases.
+    #[prost(bool, tag = "6")]
+    pub restricted: bool,
+    /// True if a large deletion must end the history.
+    #[prost(bool, tag = "7")]
+    pub disk_full: bool,
+    /// The change.
+    #[prost(oneof = "etcd_change::Kind", tags = "1, 2, 3, 4, 5")]
+    pub kind: ::core::option::Option<etcd_change::Kind>,
+}
+/// Nested message and enum types in `EtcdChange`.
+pub mod etcd_change {
+    /// The change.
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Kind {
+        /// Runs an etcdserverpb.TxnRequest.
+        #[prost(bytes, tag = "1")]
+        Txn(::prost::alloc::vec::Vec<u8>),
+        /// Grants a lease.
+        #[prost(message, tag = "2")]
+        Grant(super::EtcdGrant),
+        /// Ends the lease with this id.
+        #[prost(int64, tag = "3")]
+        Revoke(i64),
+        /// Ends the access to revisions before this one.
+        #[prost(uint64, tag = "4")]
+        Compact(u64),
+        /// Stores a quorate.v1.ImportEtcdKeysRequest.
+        #[prost(bytes, tag = "5")]
+        ImportBatch(::prost::alloc::vec::Vec<u8>),
+    }
+}
+impl ::prost::Name for EtcdChange {
+    const NAME: &'static str = "EtcdChange";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.EtcdChange".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.EtcdChange".into()
+    }
+}
+/// A new lease.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EtcdGrant {
+    /// Id of the lease.
+    #[prost(int64, tag = "1")]
+    pub id: i64,
+    /// Time to live.
+    #[prost(uint64, tag = "2")]
+    pub seconds: u64,
+}
+impl ::prost::Name for EtcdGrant {
+    const NAME: &'static str = "EtcdGrant";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.EtcdGrant".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.EtcdGrant".into()
+    }
+}
+/// The result of an EtcdChange.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EtcdReceipt {
+    /// Revision before the change.
+    #[prost(uint64, tag = "1")]
+    pub before: u64,
+    /// Revision after the change.
+    #[prost(uint64, tag = "2")]
+    pub revision: u64,
+    /// Number of keys that were set or deleted.
+    #[prost(uint64, tag = "3")]
+    pub changed: u64,
+    /// Number of the error, or 0.
+    #[prost(uint32, tag = "4")]
+    pub error: u32,
+}
+impl ::prost::Name for EtcdReceipt {
+    const NAME: &'static str = "EtcdReceipt";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.EtcdReceipt".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.EtcdReceipt".into()
+    }
+}
+/// Removes history, and ends leases.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EtcdCleanup {
+    /// The newest revision whose changes may be removed.
+    #[prost(uint64, tag = "1")]
+    pub settled_revision: u64,
+    /// The revision before which the history has expired.
+    #[prost(uint64, tag = "2")]
+    pub expired_revision: u64,
+    /// Maximum size of the remaining history.
+    #[prost(uint64, tag = "3")]
+    pub history_bytes: u64,
+    /// Ids of expired leases.
+    #[prost(int64, repeated, tag = "4")]
+    pub leases: ::prost::alloc::vec::Vec<i64>,
+    /// Index of the last entry that the leader had applied.
+    #[prost(uint64, tag = "5")]
+    pub index: u64,
+}
+impl ::prost::Name for EtcdCleanup {
+    const NAME: &'static str = "EtcdCleanup";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.EtcdCleanup".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.EtcdCleanup".into()
+    }
+}
+/// A request about the key space. Each comment names the payload of the answer.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EtcdRequest {
+    /// The request.
+    #[prost(oneof = "etcd_request::Kind", tags = "1, 2, 3, 4, 5, 6, 7")]
+    pub kind: ::core::option::Option<etcd_request::Kind>,
+}
+/// Nested message and enum types in `EtcdRequest`.
+pub mod etcd_request {
+    /// The request.
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Kind {
+        /// Makes a change: for a transaction, an etcdserverpb.TxnResponse.
+        #[prost(message, tag = "1")]
+        Change(super::EtcdChange),
+        /// Runs a transaction that does not write: an etcdserverpb.TxnResponse.
+        #[prost(message, tag = "2")]
+        Read(super::EtcdRead),
+        /// Reads events, and waits a second if there are none: an etcdserverpb.WatchResponse.
+        #[prost(message, tag = "3")]
+        Events(super::EtcdEventQuery),
+        /// Reads or renews a lease: an etcdserverpb.LeaseTimeToLiveResponse.
+        #[prost(message, tag = "4")]
+        Lease(super::EtcdLeaseQuery),
+        /// Lists all leases, or if true only those of the author: an etcdserverpb.LeaseLeasesResponse.
+        #[prost(bool, tag = "5")]
+        ListLeases(bool),
+        /// Reads the status: no payload.
+        #[prost(bool, tag = "6")]
+        Status(bool),
+        /// Reads more of a large payload.
+        #[prost(message, tag = "7")]
+        Piece(super::EtcdPieceQuery),
+    }
+}
+impl ::prost::Name for EtcdRequest {
+    const NAME: &'static str = "EtcdRequest";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.EtcdRequest".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.EtcdRequest".into()
+    }
+}
+/// A transaction that does not write.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EtcdRead {
+    /// An etcdserverpb.TxnRequest.
+    #[prost(bytes = "vec", tag = "1")]
+    pub txn: ::prost::alloc::vec::Vec<u8>,
+    /// For a single read: bytes after which the result gets no further key; 0 for no limit.
+    #[prost(uint64, tag = "2")]
+    pub page_bytes: u64,
+    /// Bytes beyond which the read fails as too large; 0 for the limit of the node.
+    #[prost(uint64, tag = "3")]
+    pub max_bytes: u64,
+}
+impl ::prost::Name for EtcdRead {
+    const NAME: &'static str = "EtcdRead";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.EtcdRead".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.EtcdRead".into()
+    }
+}
+/// Selects events. The revision of the answer is the last one that they cover.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EtcdEventQuery {
+    /// The first revision.
+    #[prost(uint64, tag = "1")]
+    pub from: u64,
+    /// The first key.
+    #[prost(bytes = "vec", tag = "2")]
+    pub key: ::prost::alloc::vec::Vec<u8>,
+    /// The end of the range, as in etcdserverpb.RangeRequest.
+    #[prost(bytes = "vec", tag = "3")]
+    pub range_end: ::prost::alloc::vec::Vec<u8>,
+    /// True to get the replaced versions.
+    #[prost(bool, tag = "4")]
+    pub with_previous: bool,
+}
+impl ::prost::Name for EtcdEventQuery {
+    const NAME: &'static str = "EtcdEventQuery";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.EtcdEventQuery".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.EtcdEventQuery".into()
+    }
+}
+/// Reads or renews a lease.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EtcdLeaseQuery {
+    /// Id of the lease.
+    #[prost(int64, tag = "1")]
+    pub id: i64,
+    /// True to start its time again.
+    #[prost(bool, tag = "2")]
+    pub renew: bool,
+    /// True to get its keys.
+    #[prost(bool, tag = "3")]
+    pub with_keys: bool,
+    /// True if the author may use only its own leases.
+    #[prost(bool, tag = "4")]
+    pub restricted: bool,
+}
+impl ::prost::Name for EtcdLeaseQuery {
+    const NAME: &'static str = "EtcdLeaseQuery";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.EtcdLeaseQuery".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.EtcdLeaseQuery".into()
+    }
+}
+/// Reads a piece of a large payload.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EtcdPieceQuery {
+    /// Id of the payload.
+    #[prost(uint64, tag = "1")]
+    pub payload_id: u64,
+    /// The first byte.
+    #[prost(uint64, tag = "2")]
+    pub offset: u64,
+}
+impl ::prost::Name for EtcdPieceQuery {
+    const NAME: &'static str = "EtcdPieceQuery";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.EtcdPieceQuery".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.EtcdPieceQuery".into()
+    }
+}
+/// The response to an EtcdRequest.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EtcdAnswer {
+    /// The state of the node after the request.
+    #[prost(message, optional, tag = "1")]
+    pub status: ::core::option::Option<EtcdStatus>,
+    /// The revision that the response shows.
+    #[prost(uint64, tag = "2")]
+    pub revision: u64,
+    /// Number of the error, or 0.
+    #[prost(uint32, tag = "3")]
+    pub error: u32,
+    /// The payload, or a piece of it.
+    #[prost(bytes = "vec", tag = "4")]
+    pub payload: ::prost::alloc::vec::Vec<u8>,
+    /// Id of the payload if more pieces follow, or 0.
+    #[prost(uint64, tag = "5")]
+    pub payload_id: u64,
+}
+impl ::prost::Name for EtcdAnswer {
+    const NAME: &'static str = "EtcdAnswer";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.EtcdAnswer".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.EtcdAnswer".into()
+    }
+}
+/// The state of the key space at one node.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EtcdStatus {
+    /// Index of the last log entry that changed keys or values.
+    #[prost(uint64, tag = "1")]
+    pub index: u64,
+    /// Term of the log.
+    #[prost(uint64, tag = "2")]
+    pub term: u64,
+    /// Revision of the last change.
+    #[prost(uint64, tag = "3")]
+    pub revision: u64,
+    /// The oldest revision at which a watch may start.
+    #[prost(uint64, tag = "4")]
+    pub oldest_watch: u64,
+    /// Bytes that count towards the quota.
+    #[prost(uint64, tag = "5")]
+    pub quota_bytes: u64,
+    /// Bytes of the history.
+    #[prost(uint64, tag = "6")]
+    pub history_bytes: u64,
+    /// Number of leases.
+    #[prost(uint64, tag = "7")]
+    pub leases: u64,
+}
+impl ::prost::Name for EtcdStatus {
+    const NAME: &'static str = "EtcdStatus";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.EtcdStatus".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.EtcdStatus".into()
+    }
+}
 /// The keys of the nodes, and the cluster's own certificate authority (CA). Contains no secret.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Registry {
@@ -1263,7 +1587,7 @@ pub struct Change {
     /// The change.
     #[prost(
         oneof = "change::Kind",
-        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 20, 21, 22, 23, 24"
+        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 20, 21, 22, 23, 24, 25"
     )]
     pub kind: ::core::option::Option<change::Kind>,
 }
@@ -1326,6 +1650,9 @@ pub mod change {
         /// Sets or deletes an attribute. Needs the feature `roles`.
         #[prost(message, tag = "24")]
         Attribute(super::StoredAttribute),
+        /// Changes the keys of etcd's clients. Needs the feature `etcd-keys`.
+        #[prost(message, tag = "25")]
+        Etcd(super::EtcdChange),
     }
 }
 impl ::prost::Name for Change {
@@ -1970,7 +2297,7 @@ impl ::prost::Name for LeaderAnswer {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Applied {
     /// The result.
-    #[prost(oneof = "applied::Kind", tags = "1, 2, 3, 4, 5, 6")]
+    #[prost(oneof = "applied::Kind", tags = "1, 2, 3, 4, 5, 6, 7")]
     pub kind: ::core::option::Option<applied::Kind>,
 }
 /// Nested message and enum types in `Applied`.
@@ -1996,6 +2323,9 @@ pub mod applied {
         /// The change was allowed by older access rules than this revision. Nothing was changed.
         #[prost(uint64, tag = "6")]
         Outdated(u64),
+        /// Result of a change of the keys of etcd's clients.
+        #[prost(message, tag = "7")]
+        Etcd(super::EtcdReceipt),
     }
 }
 impl ::prost::Name for Applied {
@@ -2753,6 +3083,9 @@ pub struct ValuesCleanup {
     /// Ids of expired leases.
     #[prost(uint64, repeated, tag = "4")]
     pub leases: ::prost::alloc::vec::Vec<u64>,
+    /// The work in the key space of etcd's clients.
+    #[prost(message, optional, tag = "5")]
+    pub etcd: ::core::option::Option<EtcdCleanup>,
 }
 impl ::prost::Name for ValuesCleanup {
     const NAME: &'static str = "ValuesCleanup";
@@ -2970,7 +3303,7 @@ pub struct ValuesRequest {
     #[prost(message, optional, tag = "5")]
     pub author: ::core::option::Option<Author>,
     /// The request.
-    #[prost(oneof = "values_request::Kind", tags = "2, 3, 4, 6, 7, 8")]
+    #[prost(oneof = "values_request::Kind", tags = "2, 3, 4, 6, 7, 8, 9")]
     pub kind: ::core::option::Option<values_request::Kind>,
 }
 /// Nested message and enum types in `ValuesRequest`.
@@ -2996,6 +3329,9 @@ pub mod values_request {
         /// Asks any member where its log ends.
         #[prost(bool, tag = "8")]
         LogEnd(bool),
+        /// Reads or changes the keys of etcd's clients.
+        #[prost(message, tag = "9")]
+        Etcd(super::EtcdRequest),
     }
 }
 impl ::prost::Name for ValuesRequest {
@@ -3076,7 +3412,7 @@ pub struct ValuesAnswer {
     #[prost(uint64, tag = "1")]
     pub revision: u64,
     /// The response.
-    #[prost(oneof = "values_answer::Kind", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
+    #[prost(oneof = "values_answer::Kind", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12")]
     pub kind: ::core::option::Option<values_answer::Kind>,
 }
 /// Nested message and enum types in `ValuesAnswer`.
@@ -3114,6 +3450,9 @@ pub mod values_answer {
         /// The last entry of the log.
         #[prost(message, tag = "11")]
         LogEnd(super::LogPosition),
+        /// A response about the keys of etcd's clients.
+        #[prost(message, tag = "12")]
+        Etcd(super::EtcdAnswer),
     }
 }
 impl ::prost::Name for ValuesAnswer {

@@ -14595,6 +14595,498 @@ pub mod value_service_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
+/// A key of etcd's clients.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EtcdKey {
+    /// The key: any bytes, at least one.
+    #[prost(bytes = "vec", tag = "1")]
+    pub key: ::prost::alloc::vec::Vec<u8>,
+    /// The value. Key and value together have at most 1.5 MiB.
+    #[prost(bytes = "vec", tag = "2")]
+    pub value: ::prost::alloc::vec::Vec<u8>,
+    /// Revision at which the key was last created.
+    #[prost(uint64, tag = "3")]
+    pub created_revision: u64,
+    /// Revision at which the key was last set.
+    #[prost(uint64, tag = "4")]
+    pub modified_revision: u64,
+    /// Number of writes since the creation, from 1.
+    #[prost(uint64, tag = "5")]
+    pub version: u64,
+    /// Id of the lease with which the key ends, or 0.
+    #[prost(int64, tag = "6")]
+    pub lease_id: i64,
+}
+/// A lease of etcd's clients.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EtcdLease {
+    /// Id of the lease; not 0.
+    #[prost(int64, tag = "1")]
+    pub id: i64,
+    /// Time to live in seconds: at most 9,000,000,000. Less than 2 counts as 2.
+    #[prost(uint64, tag = "2")]
+    pub ttl_seconds: u64,
+}
+/// Request message for ListEtcdKeys.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListEtcdKeysRequest {
+    /// The first key; empty for no lower bound. For the next page, append a zero byte to the last key.
+    #[prost(bytes = "vec", tag = "1")]
+    pub start_key: ::prost::alloc::vec::Vec<u8>,
+    /// The first key after the range; empty for no upper bound.
+    #[prost(bytes = "vec", tag = "2")]
+    pub end_key: ::prost::alloc::vec::Vec<u8>,
+    /// Maximum number of keys: at most 1,000; 0 for 100. A page with more than 1 MiB has fewer.
+    #[prost(uint32, tag = "3")]
+    pub page_size: u32,
+    /// Revision to read; 0 for the current one. For the next page, use that of the first response.
+    #[prost(uint64, tag = "4")]
+    pub revision: u64,
+    /// True to leave out the values.
+    #[prost(bool, tag = "5")]
+    pub keys_only: bool,
+}
+/// Response message for ListEtcdKeys.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ListEtcdKeysResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// The keys.
+    #[prost(message, repeated, tag = "2")]
+    pub keys: ::prost::alloc::vec::Vec<EtcdKey>,
+    /// Number of keys in the range, including those of later pages.
+    #[prost(uint64, tag = "3")]
+    pub count: u64,
+}
+/// Request message for ImportEtcdKeys. It has at most 2 MiB.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ImportEtcdKeysRequest {
+    /// The revision of the previous response; 0 for the first batch.
+    #[prost(uint64, tag = "1")]
+    pub expected_revision: u64,
+    /// True if the first batch deletes all existing keys and leases. Otherwise there must be none.
+    #[prost(bool, tag = "2")]
+    pub replace: bool,
+    /// Revision of the other cluster: 1 to 2^62. Later changes get higher ones.
+    #[prost(uint64, tag = "3")]
+    pub source_revision: u64,
+    /// New leases. Their time starts now.
+    #[prost(message, repeated, tag = "4")]
+    pub leases: ::prost::alloc::vec::Vec<EtcdLease>,
+    /// The keys. The lease of each must be in this batch or in an earlier one.
+    #[prost(message, repeated, tag = "5")]
+    pub keys: ::prost::alloc::vec::Vec<EtcdKey>,
+    /// True if another batch follows. Until the last one, all reads and writes of keys fail, and no lease expires.
+    #[prost(bool, tag = "6")]
+    pub more: bool,
+}
+/// Response message for ImportEtcdKeys.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ImportEtcdKeysResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+}
+/// Generated client implementations.
+pub mod etcd_service_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// Reads and imports the keys that programs store through the etcd listener. The keys are separate from durable values,
+    /// and have their own revisions: in the responses of this service, `ResponseHeader.revision` is the revision of the keys.
+    /// The service works also at agents without that listener. It needs the feature `etcd-keys`.
+    #[derive(Debug, Clone)]
+    pub struct EtcdServiceClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl EtcdServiceClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+    impl<T> EtcdServiceClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> EtcdServiceClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            EtcdServiceClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Returns keys in the order of their bytes, with every change that was confirmed before the call. The caller must be
+        /// allowed to read the whole range. Safe to retry.
+        ///
+        /// Errors: BAD_REQUEST, CLUSTER_STATE (also while an import is incomplete), QUORUM_LOST, REVISION_COMPACTED, LIMIT_REACHED.
+        pub async fn list_etcd_keys(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListEtcdKeysRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListEtcdKeysResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.EtcdService/ListEtcdKeys",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.EtcdService", "ListEtcdKeys"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Stores a batch of the keys and leases of another cluster, with their revisions. Open watches of keys end as
+        /// compacted. After an error, start again with the first batch and `replace`.
+        ///
+        /// Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, or a client wrote between two batches), LIMIT_REACHED,
+        /// QUORUM_LOST, OUTCOME_UNKNOWN.
+        pub async fn import_etcd_keys(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ImportEtcdKeysRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ImportEtcdKeysResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.EtcdService/ImportEtcdKeys",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.EtcdService", "ImportEtcdKeys"));
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod etcd_service_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with EtcdServiceServer.
+    #[async_trait]
+    pub trait EtcdService: std::marker::Send + std::marker::Sync + 'static {
+        /// Returns keys in the order of their bytes, with every change that was confirmed before the call. The caller must be
+        /// allowed to read the whole range. Safe to retry.
+        ///
+        /// Errors: BAD_REQUEST, CLUSTER_STATE (also while an import is incomplete), QUORUM_LOST, REVISION_COMPACTED, LIMIT_REACHED.
+        async fn list_etcd_keys(
+            &self,
+            request: tonic::Request<super::ListEtcdKeysRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListEtcdKeysResponse>,
+            tonic::Status,
+        >;
+        /// Stores a batch of the keys and leases of another cluster, with their revisions. Open watches of keys end as
+        /// compacted. After an error, start again with the first batch and `replace`.
+        ///
+        /// Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, or a client wrote between two batches), LIMIT_REACHED,
+        /// QUORUM_LOST, OUTCOME_UNKNOWN.
+        async fn import_etcd_keys(
+            &self,
+            request: tonic::Request<super::ImportEtcdKeysRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ImportEtcdKeysResponse>,
+            tonic::Status,
+        >;
+    }
+    /// Reads and imports the keys that programs store through the etcd listener. The keys are separate from durable values,
+    /// and have their own revisions: in the responses of this service, `ResponseHeader.revision` is the revision of the keys.
+    /// The service works also at agents without that listener. It needs the feature `etcd-keys`.
+    #[derive(Debug)]
+    pub struct EtcdServiceServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> EtcdServiceServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for EtcdServiceServer<T>
+    where
+        T: EtcdService,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/quorate.v1.EtcdService/ListEtcdKeys" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListEtcdKeysSvc<T: EtcdService>(pub Arc<T>);
+                    impl<
+                        T: EtcdService,
+                    > tonic::server::UnaryService<super::ListEtcdKeysRequest>
+                    for ListEtcdKeysSvc<T> {
+                        type Response = super::ListEtcdKeysResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListEtcdKeysRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as EtcdService>::list_etcd_keys(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListEtcdKeysSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.EtcdService/ImportEtcdKeys" => {
+                    #[allow(non_camel_case_types)]
+                    struct ImportEtcdKeysSvc<T: EtcdService>(pub Arc<T>);
+                    impl<
+                        T: EtcdService,
+                    > tonic::server::UnaryService<super::ImportEtcdKeysRequest>
+                    for ImportEtcdKeysSvc<T> {
+                        type Response = super::ImportEtcdKeysResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ImportEtcdKeysRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as EtcdService>::import_etcd_keys(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ImportEtcdKeysSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for EtcdServiceServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "quorate.v1.EtcdService";
+    impl<T> tonic::server::NamedService for EtcdServiceServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
 /// The lock to acquire, and how to acquire it.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LockClaim {
@@ -18650,6 +19142,9 @@ pub struct RestoreResponse {
     /// The services with a promoted role that the restore disables, since their data may have moved to other nodes after the backup.
     #[prost(string, repeated, tag = "10")]
     pub disabled_services: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Number of leases that etcd's clients had before the restore. Such clients may still run, and the restore takes their locks away.
+    #[prost(uint64, tag = "11")]
+    pub etcd_lease_count: u64,
 }
 /// Generated client implementations.
 pub mod admin_service_client {

@@ -1212,8 +1212,10 @@ type RestoreResponse struct {
 	VoterPolicyDiffers bool `protobuf:"varint,9,opt,name=voter_policy_differs,json=voterPolicyDiffers,proto3" json:"voter_policy_differs,omitempty"`
 	// The services with a promoted role that the restore disables, since their data may have moved to other nodes after the backup.
 	DisabledServices []string `protobuf:"bytes,10,rep,name=disabled_services,json=disabledServices,proto3" json:"disabled_services,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Number of leases that etcd's clients had before the restore. Such clients may still run, and the restore takes their locks away.
+	EtcdLeaseCount uint64 `protobuf:"varint,11,opt,name=etcd_lease_count,json=etcdLeaseCount,proto3" json:"etcd_lease_count,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *RestoreResponse) Reset() {
@@ -1316,6 +1318,13 @@ func (x *RestoreResponse) GetDisabledServices() []string {
 	return nil
 }
 
+func (x *RestoreResponse) GetEtcdLeaseCount() uint64 {
+	if x != nil {
+		return x.EtcdLeaseCount
+	}
+	return 0
+}
+
 var File_quorate_v1_admin_proto protoreflect.FileDescriptor
 
 const file_quorate_v1_admin_proto_rawDesc = "" +
@@ -1401,7 +1410,7 @@ const file_quorate_v1_admin_proto_rawDesc = "" +
 	"\x0eRestoreRequest\x12\x14\n" +
 	"\x05chunk\x18\x01 \x01(\fR\x05chunk\x12(\n" +
 	"\x10from_cluster_uid\x18\x02 \x01(\tR\x0efromClusterUid\x12\x17\n" +
-	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\xa2\x03\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\xcc\x03\n" +
 	"\x0fRestoreResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x127\n" +
 	"\tmade_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bmadeTime\x12\x1f\n" +
@@ -1416,7 +1425,8 @@ const file_quorate_v1_admin_proto_rawDesc = "" +
 	"valuesKept\x120\n" +
 	"\x14voter_policy_differs\x18\t \x01(\bR\x12voterPolicyDiffers\x12+\n" +
 	"\x11disabled_services\x18\n" +
-	" \x03(\tR\x10disabledServices2\xc8\x04\n" +
+	" \x03(\tR\x10disabledServices\x12(\n" +
+	"\x10etcd_lease_count\x18\v \x01(\x04R\x0eetcdLeaseCount2\xc8\x04\n" +
 	"\fAdminService\x12K\n" +
 	"\bGetAgent\x12\x1b.quorate.v1.GetAgentRequest\x1a\x1c.quorate.v1.GetAgentResponse\"\x04\xe8\xe0\x18\x03\x12W\n" +
 	"\fListSettings\x12\x1f.quorate.v1.ListSettingsRequest\x1a .quorate.v1.ListSettingsResponse\"\x04\xe8\xe0\x18\x03\x12Q\n" +

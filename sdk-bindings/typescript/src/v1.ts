@@ -10,6 +10,7 @@ export * from "./gen/quorate/v1/barrier_pb.js";
 export * from "./gen/quorate/v1/common_pb.js";
 export * from "./gen/quorate/v1/election_pb.js";
 export * from "./gen/quorate/v1/errors_pb.js";
+export * from "./gen/quorate/v1/etcd_pb.js";
 export * from "./gen/quorate/v1/event_pb.js";
 export * from "./gen/quorate/v1/fencing_pb.js";
 export * from "./gen/quorate/v1/hierarchy_pb.js";

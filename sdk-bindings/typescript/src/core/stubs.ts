@@ -45,6 +45,8 @@ export class Stubs {
   readonly quorum: Stub<typeof v1.QuorumService>;
   /** Recovery. */
   readonly recovery: Stub<typeof v1.RecoveryService>;
+  /** The keys of etcd's clients. */
+  readonly etcd: Stub<typeof v1.EtcdService>;
   /** Switchovers of promoted roles, and attributes. */
   readonly roles: Stub<typeof v1.RoleService>;
   /** Sessions. */
@@ -67,6 +69,7 @@ export class Stubs {
     this.names = createClient(v1.NameService, transport);
     this.quorum = createClient(v1.QuorumService, transport);
     this.recovery = createClient(v1.RecoveryService, transport);
+    this.etcd = createClient(v1.EtcdService, valueTransport);
     this.roles = createClient(v1.RoleService, transport);
     this.sessions = createClient(v1.SessionService, transport);
     this.values = createClient(v1.ValueService, valueTransport);

@@ -30,6 +30,7 @@ from quorate.v1 import access_pb2_grpc as access
 from quorate.v1 import admin_pb2_grpc as admin
 from quorate.v1 import barrier_pb2_grpc as barrier
 from quorate.v1 import election_pb2_grpc as election
+from quorate.v1 import etcd_pb2_grpc as etcd
 from quorate.v1 import event_pb2_grpc as event
 from quorate.v1 import fencing_pb2_grpc as fencing
 from quorate.v1 import hierarchy_pb2_grpc as hierarchy
@@ -47,6 +48,7 @@ if TYPE_CHECKING:
     from quorate.v1.admin_pb2_grpc import AdminServiceAsyncStub
     from quorate.v1.barrier_pb2_grpc import BarrierServiceAsyncStub
     from quorate.v1.election_pb2_grpc import ElectionServiceAsyncStub
+    from quorate.v1.etcd_pb2_grpc import EtcdServiceAsyncStub
     from quorate.v1.event_pb2_grpc import EventServiceAsyncStub
     from quorate.v1.fencing_pb2_grpc import FencingServiceAsyncStub
     from quorate.v1.hierarchy_pb2_grpc import HierarchyServiceAsyncStub
@@ -87,6 +89,7 @@ class Stubs:
         self.admin: AdminServiceAsyncStub = admin.AdminServiceStub(channel)
         self.barriers: BarrierServiceAsyncStub = barrier.BarrierServiceStub(channel)
         self.elections: ElectionServiceAsyncStub = election.ElectionServiceStub(channel)
+        self.etcd: EtcdServiceAsyncStub = etcd.EtcdServiceStub(channel)
         self.events: EventServiceAsyncStub = event.EventServiceStub(channel)
         self.fencing: FencingServiceAsyncStub = fencing.FencingServiceStub(channel)
         self.hierarchy: HierarchyServiceAsyncStub = hierarchy.HierarchyServiceStub(channel)

@@ -31,6 +31,7 @@ from quorate.v1 import access_pb2_grpc as access
 from quorate.v1 import admin_pb2_grpc as admin
 from quorate.v1 import barrier_pb2_grpc as barrier
 from quorate.v1 import election_pb2_grpc as election
+from quorate.v1 import etcd_pb2_grpc as etcd
 from quorate.v1 import event_pb2_grpc as event
 from quorate.v1 import fencing_pb2_grpc as fencing
 from quorate.v1 import hierarchy_pb2_grpc as hierarchy
@@ -48,6 +49,7 @@ if TYPE_CHECKING:
     from quorate.v1.admin_pb2_grpc import AdminServiceStub
     from quorate.v1.barrier_pb2_grpc import BarrierServiceStub
     from quorate.v1.election_pb2_grpc import ElectionServiceStub
+    from quorate.v1.etcd_pb2_grpc import EtcdServiceAsyncStub
     from quorate.v1.event_pb2_grpc import EventServiceStub
     from quorate.v1.fencing_pb2_grpc import FencingServiceStub
     from quorate.v1.hierarchy_pb2_grpc import HierarchyServiceStub
@@ -88,6 +90,7 @@ class Stubs:
         self.admin: AdminServiceStub = admin.AdminServiceStub(channel)
         self.barriers: BarrierServiceStub = barrier.BarrierServiceStub(channel)
         self.elections: ElectionServiceStub = election.ElectionServiceStub(channel)
+        self.etcd: EtcdServiceAsyncStub = etcd.EtcdServiceStub(channel)
         self.events: EventServiceStub = event.EventServiceStub(channel)
         self.fencing: FencingServiceStub = fencing.FencingServiceStub(channel)
         self.hierarchy: HierarchyServiceStub = hierarchy.HierarchyServiceStub(channel)

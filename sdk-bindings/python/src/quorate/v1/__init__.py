@@ -6,6 +6,7 @@ from quorate.v1.barrier_pb2 import *
 from quorate.v1.common_pb2 import *
 from quorate.v1.election_pb2 import *
 from quorate.v1.errors_pb2 import *
+from quorate.v1.etcd_pb2 import *
 from quorate.v1.event_pb2 import *
 from quorate.v1.fencing_pb2 import *
 from quorate.v1.hierarchy_pb2 import *

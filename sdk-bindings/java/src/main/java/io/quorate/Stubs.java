@@ -16,6 +16,8 @@ import io.quorate.v1.BarrierServiceGrpc;
 import io.quorate.v1.BarrierServiceGrpc.BarrierServiceFutureStub;
 import io.quorate.v1.ElectionServiceGrpc;
 import io.quorate.v1.ElectionServiceGrpc.ElectionServiceFutureStub;
+import io.quorate.v1.EtcdServiceGrpc;
+import io.quorate.v1.EtcdServiceGrpc.EtcdServiceFutureStub;
 import io.quorate.v1.EventServiceGrpc;
 import io.quorate.v1.EventServiceGrpc.EventServiceFutureStub;
 import io.quorate.v1.FencingServiceGrpc;
@@ -135,6 +137,11 @@ public final class Stubs {
     /** {@return services and their recovery} */
     public RecoveryServiceFutureStub recovery() {
         return RecoveryServiceGrpc.newFutureStub(channel);
+    }
+
+    /** {@return the keys of etcd's clients} */
+    public EtcdServiceFutureStub etcd() {
+        return EtcdServiceGrpc.newFutureStub(channel);
     }
 
     /** {@return switchovers of promoted roles, and attributes} */
