@@ -20,6 +20,10 @@ mod starts;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
+use futures_util::{
+    FutureExt, TryFutureExt,
+    future::{OptionFuture, try_join},
+};
 use quorate_agent_access::{admission, certificates::CertificateMonitor};
 use quorate_agent_api::{self as api, AllowedHosts, ApiLayers, LevelRouterLayer, RequestLimitLayer, http};
 use quorate_agent_config::{Config, LimitsConfig};
@@ -208,14 +212,22 @@ impl Agent {
             let _runtime_guard = serving.enter();
             socket::listen(config, &problems).unzip()
         };
-        let api = serving.spawn(api::serve(
+        let discovery = config.http_page.then(|| context.clone());
+        let etcd = listeners.etcd.map(|listener| {
+            let intake =
+                (request_limit.clone(), ConnectionLimits { refused: metrics.turned_away("etcd"), ..clients.clone() });
+            quorate_agent_etcd::serve(listener.into(), context.clone(), intake, tls.api.clone(), limits.keepalive)
+        });
+        let api = api::serve(
             ListenSockets { tcp: listeners.api, unix },
             context,
             ApiLayers { allowed_hosts: allowed_hosts.clone(), request_limit, level_router },
             clients,
             tls.api,
             limits.keepalive,
-        ));
+        );
+        let etcd = OptionFuture::from(etcd).map(Option::transpose);
+        let api = serving.spawn(try_join(api, etcd).map_ok(drop));
         let last_response = LastResponse::new();
         let health = HealthMonitor {
             set_aside,
@@ -228,7 +240,8 @@ impl Agent {
             problems: problems.clone(),
         };
         tokio::spawn(cancel.clone().run_until_cancelled_owned(health.run()));
-        let sources = health::http_sources(handle.clone(), last_response, metrics, problems, allowed_hosts, page);
+        let sources =
+            health::http_sources(handle.clone(), last_response, metrics, problems, allowed_hosts, (page, discovery));
         let http_cancel = cancel.clone();
         let http = serving.spawn(async move {
             let Some(http_listener) = listeners.http else { return };

@@ -145,7 +145,8 @@ pub struct DevArgs {
     /// Start this many clusters with so many nodes each, which form the cluster of clusters "sites"
     #[arg(long, default_value_t = 1, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=20))]
     pub sites: u16,
-    /// API on this port plus 1, 2, ..., peers plus 101, 102, ..., HTTP plus 201, 202, ..., other clusters plus 301, 302, ...
+    /// API on this port plus 1, 2, ..., peers plus 101, 102, ..., HTTP plus 201, 202, ..., other clusters plus 301, 302, ...,
+    /// etcd plus 401, 402, ...
     #[arg(long, default_value_t = 7400, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1024..=65_000))]
     pub base_port: u16,
     /// Folder for the data of the nodes [default: a temporary folder, removed at the end]
@@ -157,6 +158,9 @@ pub struct DevArgs {
     /// Use TLS between nodes and with clients, with temporary certificates
     #[arg(long)]
     pub tls: bool,
+    /// Also serve clients of etcd's v3 protocol
+    #[arg(long)]
+    pub etcd: bool,
     /// Flags for every node, after "--"
     #[arg(last = true, value_name = "FLAG")]
     pub extra: Vec<String>,

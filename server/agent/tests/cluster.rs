@@ -59,7 +59,7 @@ async fn ports(name: &str, dir: &Path) -> Ports {
     );
     let peer_at = at(&peer);
     let network = quorate_core::types::Network::new("default").unwrap();
-    Ports { listeners: Listeners { api, http: None, peers: vec![(network, peer)] }, config, peer: peer_at }
+    Ports { listeners: Listeners { api, etcd: None, http: None, peers: vec![(network, peer)] }, config, peer: peer_at }
 }
 
 impl Ports {

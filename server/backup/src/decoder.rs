@@ -128,11 +128,11 @@ impl Decoder {
     }
 }
 
-/// Counts the values of a piece. Each row has a tag, and then a key and a content after their lengths.
+/// Counts the values and the keys of etcd's clients in a piece. Each row has a tag, and then a key and a content after their lengths.
 fn count_values(mut piece: &[u8]) -> Option<u64> {
     let mut values = 0;
     while let Some(tag) = piece.split_off_first() {
-        values += u64::from(*tag == b'v');
+        values += u64::from(matches!(tag, b'v' | b'k'));
         for _ in 0..2 {
             let (length, rest) = piece.split_first_chunk()?;
             piece = rest.get(usize::try_from(u64::from_le_bytes(*length)).ok()?..)?;

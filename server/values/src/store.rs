@@ -18,7 +18,9 @@ use std::{
 
 use quorate_core::{
     types::WallTime,
-    values::{ChangesSince, Command, Entry, Export, Machine, Outcome, StorageError, Table, Tables, TablesMut, Usage},
+    values::{
+        ChangesSince, Command, Entry, Export, Machine, Outcome, StorageError, Table, Tables, TablesMut, Usage, etcd,
+    },
 };
 use quorate_paged_store::{CompactionPolicy, Files};
 use redb::Database;
@@ -160,6 +162,21 @@ impl Store {
             self.sync()?;
         }
         Ok(outcome)
+    }
+
+    /// Applies an entry of `bytes` bytes that changes the keys of etcd's clients, like [`Self::apply`].
+    pub fn apply_etcd(
+        &self,
+        entry: Entry,
+        change: &etcd::Change,
+        bytes: u64,
+    ) -> io::Result<std::result::Result<etcd::Receipt, etcd::Error>> {
+        let (result, unsynced_bytes) =
+            self.with_file(|file| Ok((file.apply_etcd(entry, change, bytes)?, file.unsynced_bytes)))?;
+        if unsynced_bytes > MAX_UNSYNCED_BYTES {
+            self.sync()?;
+        }
+        Ok(result)
     }
 
     /// Calls the state machine for a decision of the leader.

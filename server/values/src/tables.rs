@@ -12,7 +12,7 @@ const READ_AHEAD_BYTES: usize = 256 * 1024;
 
 /// Bytes of memory that a recorded key takes beside its content.
 const KEY_OVERHEAD_BYTES: usize = 80;
-pub const ALL_TABLES: [Table; 10] = [
+pub const ALL_TABLES: [Table; 16] = [
     Table::Meta,
     Table::Values,
     Table::Chunks,
@@ -23,6 +23,12 @@ pub const ALL_TABLES: [Table; 10] = [
     Table::StagedValues,
     Table::StagedChunks,
     Table::StagedLeases,
+    Table::Keys,
+    Table::KeyLeases,
+    Table::KeyChanges,
+    Table::KeyVersions,
+    Table::StagedKeys,
+    Table::StagedKeyLeases,
 ];
 
 /// The keys of all rows that were changed; none if they are not recorded, or are too many.
@@ -93,6 +99,12 @@ trait KeyType: Key + Sized + 'static {
             Table::StagedValues => "staged",
             Table::StagedChunks => "staged-chunks",
             Table::StagedLeases => "staged-leases",
+            Table::Keys => "keys",
+            Table::KeyLeases => "key-leases",
+            Table::KeyChanges => "key-changes",
+            Table::KeyVersions => "key-versions",
+            Table::StagedKeys => "staged-keys",
+            Table::StagedKeyLeases => "staged-key-leases",
         })
     }
 }

@@ -4,7 +4,7 @@ use std::{fmt, io, sync::Arc};
 
 use quorate_core::{
     types::Path,
-    values::{ChangesSince, Export, Page, Query, Reader, RevisionUnavailable, Value},
+    values::{ChangesSince, Export, Page, Query, Reader, RevisionUnavailable, StorageError, Value, etcd},
 };
 use redb::Database;
 
@@ -43,6 +43,15 @@ impl View {
 
     pub(crate) fn since(&self, revision: u64, bytes: usize) -> io::Result<ChangesSince> {
         self.store.record_failure(Reader::new(&self.tables).and_then(|reader| reader.changes_since(revision, bytes)))
+    }
+
+    /// Reads the keys of etcd's clients. The results may take `max_bytes`.
+    pub fn read_keys<T>(
+        &self,
+        max_bytes: u64,
+        read: impl FnOnce(&mut etcd::Reader<'_>) -> Result<T, StorageError>,
+    ) -> io::Result<T> {
+        self.store.record_failure(etcd::Reader::new(&self.tables, max_bytes).and_then(|mut reader| read(&mut reader)))
     }
 
     /// Returns the pieces of an export.

@@ -14,7 +14,24 @@ static METHODS: LazyLock<HashMap<String, Method>> = LazyLock::new(|| {
     declared.map(|method| (method.name.clone(), method)).collect()
 });
 
-/// A method of the public API.
+/// The calls of the etcd listener, whose schema cannot declare rights. A transaction that reads also needs `see`.
+const ETCD_RIGHTS: [(v1::Right, &[&str]); 3] = [
+    // Clients list the members before they authenticate.
+    (v1::Right::Anyone, &["Status"]),
+    (v1::Right::See, &["Range", "ReadTxn", "Watch", "LeaseTimeToLive", "Observe"]),
+    (
+        v1::Right::Use,
+        &["Put", "DeleteRange", "Txn", "Compact", "LeaseGrant", "LeaseRevoke", "LeaseKeepAlive", "Lock", "Campaign"],
+    ),
+];
+
+static ETCD_METHODS: LazyLock<HashMap<&str, Method>> = LazyLock::new(|| {
+    let method =
+        |name, right| Method { name: format!("etcd/{name}"), right, is_streaming: false, may_require_quorum: false };
+    ETCD_RIGHTS.iter().flat_map(|(right, names)| names.iter().map(move |name| (*name, method(name, *right)))).collect()
+});
+
+/// A method of the public API, or of the etcd listener.
 #[derive(Debug)]
 pub struct Method {
     /// Its service and name, such as `LockService/AcquireLock`.
@@ -44,7 +61,14 @@ impl Method {
     #[must_use]
     pub fn by_name(name: &str) -> Option<&'static Self> {
         let short = |name: &str| name.rsplit('/').next().unwrap_or_default().to_ascii_lowercase();
-        METHODS.values().find(|method| short(&method.name) == short(name))
+        let own = METHODS.values().filter(|_| !name.starts_with("etcd/"));
+        own.chain(ETCD_METHODS.values()).find(|method| short(&method.name) == short(name))
+    }
+
+    /// Returns the method of the etcd listener with this name.
+    #[must_use]
+    pub fn of_etcd(name: &str) -> Option<&'static Self> {
+        ETCD_METHODS.get(name)
     }
 
     /// Returns the need that all calls of this method have. The service checks the needs that depend on the request.
@@ -65,7 +89,7 @@ impl Method {
     /// values expire (D6).
     #[must_use]
     pub fn is_rate_limited(&self) -> bool {
-        self.need().is_some() && self.name != "ValueService/RenewLease"
+        self.need().is_some() && !["ValueService/RenewLease", "etcd/LeaseKeepAlive"].contains(&self.name.as_str())
     }
 
     /// Whether the method is for operators.

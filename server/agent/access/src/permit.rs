@@ -131,6 +131,20 @@ impl Permit {
         self.with_state(|call| call.require(need)).unwrap_or(Ok(()))
     }
 
+    /// Checks a need that is not checked again when the rules change. A stream whose needs come and go does that itself.
+    ///
+    /// # Errors
+    /// [`AccessError::Denied`].
+    pub fn check(&self, need: &Need) -> Result<(), AccessError> {
+        self.with_state(|call| call.check_need(need)).unwrap_or(Ok(()))
+    }
+
+    /// Returns the revision of the rules under which the call was last checked.
+    #[must_use]
+    pub fn rules_revision(&self) -> u64 {
+        self.with_state(|call| call.rules.revision).unwrap_or_default()
+    }
+
     /// Returns whether [`Self::require`] would succeed. Records nothing.
     #[must_use]
     pub fn allows(&self, need: &Need) -> bool {

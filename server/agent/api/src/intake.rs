@@ -38,15 +38,17 @@ const MAX_BUDGET_BYTES: usize = 64 * 1024 * 1024;
 /// Overhead of a header in bytes, beyond its text.
 const HEADER_OVERHEAD_BYTES: usize = 64;
 /// The services and methods whose request is a stream, and has no time limit.
-const STREAMING_PATHS: [&str; 5] = [
+const STREAMING_PATHS: [&str; 7] = [
+    "/etcdserverpb.Lease/LeaseKeepAlive",
+    "/etcdserverpb.Watch/Watch",
     "/grpc.reflection.",
     "/quorate.v1.AdminService/Restore",
     "/quorate.v1.CallService/StreamCalls",
     "/quorate.v1.SessionService/KeepAlive",
     "/quorate.v1.RecoveryService/Participate",
 ];
-/// The service whose requests may be larger than others.
-const VALUE_SERVICE_PATH: &str = "/quorate.v1.ValueService/";
+/// The services whose requests may be larger than others.
+const LARGE_PATHS: [&str; 2] = ["/quorate.v1.ValueService/", "/quorate.v1.EtcdService/"];
 /// The bytes before a message: whether it is compressed, and its length.
 const FRAME_HEADER_BYTES: usize = 5;
 
@@ -55,13 +57,40 @@ const FRAME_HEADER_BYTES: usize = 5;
 pub struct RequestLimitLayer {
     budget: ReadBudget,
     read_timeout: Duration,
+    /// The limit of another protocol, in place of those of the API.
+    message_limit: Option<MessageLimit>,
 }
+
+/// Maximum bytes of a message, and the error for a message of a given size.
+type MessageLimit = (usize, fn(usize) -> Status);
 
 impl RequestLimitLayer {
     /// Creates the layer. `read_timeout` limits the time for reading a request.
     pub fn new(metrics: &Metrics, read_timeout: Duration) -> Self {
         let limit = (memory_limit() / 8).clamp(2 * MAX_CHANGE_BYTES, MAX_BUDGET_BYTES);
-        Self { budget: ReadBudget { limit, used: Arc::default(), metrics: metrics.clone() }, read_timeout }
+        Self {
+            budget: ReadBudget { limit, used: Arc::default(), metrics: metrics.clone() },
+            read_timeout,
+            message_limit: None,
+        }
+    }
+
+    /// Returns a layer for another protocol, which has its own limit and error. Both layers share their memory.
+    #[must_use]
+    pub fn with_message_limit(&self, max_bytes: usize, too_large: fn(usize) -> Status) -> Self {
+        Self { message_limit: Some((max_bytes, too_large)), ..self.clone() }
+    }
+
+    /// Returns an empty share of the memory, for a request that is not gRPC.
+    #[must_use]
+    pub fn reservation(&self) -> Reservation {
+        Reservation { budget: self.budget.clone(), bytes: 0 }
+    }
+
+    /// Returns the time limit for reading a request.
+    #[must_use]
+    pub fn read_timeout(&self) -> Duration {
+        self.read_timeout
     }
 }
 
@@ -94,7 +123,7 @@ where
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let RequestLimitLayer { budget, read_timeout } = &self.layer;
+        let RequestLimitLayer { budget, read_timeout, message_limit } = &self.layer;
         if let Some(socket) = request.extensions().get::<SocketInfo>() {
             if socket.is_spare {
                 budget.metrics.request_refused("connections");
@@ -113,11 +142,17 @@ where
             Err(full) => return Either::Left(ready(Ok(full.into_http()))),
         };
         let (max_bytes, time_limit) = match request.uri().path() {
-            path if path.starts_with(VALUE_SERVICE_PATH) => (MAX_CHANGE_BYTES + MAX_REQUEST_BYTES, Some(*read_timeout)),
+            path if LARGE_PATHS.iter().any(|large| path.starts_with(large)) => {
+                (MAX_CHANGE_BYTES + MAX_REQUEST_BYTES, Some(*read_timeout))
+            }
             path if STREAMING_PATHS.iter().any(|streamed| path.starts_with(streamed)) => (MAX_REQUEST_BYTES, None),
             _ => (MAX_REQUEST_BYTES, Some(*read_timeout)),
         };
-        let request = request.map(|body| Body::new(LimitedBody::new(body, reservation, max_bytes, time_limit)));
+        let (max_bytes, too_large) =
+            (message_limit.map_or(max_bytes, |limit| limit.0), message_limit.map(|limit| limit.1));
+        let request = request.map(|body| {
+            Body::new(LimitedBody { too_large, ..LimitedBody::new(body, reservation, max_bytes, time_limit) })
+        });
         Either::Right(self.inner.call(request).map_ok(with_reason))
     }
 }
@@ -155,13 +190,17 @@ impl ReadBudget {
 
 /// One request's share of the budget, released on drop.
 #[derive(Debug)]
-struct Reservation {
+pub struct Reservation {
     budget: ReadBudget,
     bytes: usize,
 }
 
 impl Reservation {
-    fn grow(&mut self, bytes: usize) -> Result<(), Status> {
+    /// Takes more bytes.
+    ///
+    /// # Errors
+    /// `RESOURCE_EXHAUSTED` if all requests together take too many.
+    pub fn grow(&mut self, bytes: usize) -> Result<(), Status> {
         self.bytes += bytes;
         let used = self.budget.used.fetch_add(bytes, Ordering::Relaxed) + bytes;
         if used <= self.budget.limit {
@@ -171,7 +210,8 @@ impl Reservation {
         Err(self.budget.refuse("room", ApiError::LimitReached { resource, limit: Some(self.budget.limit) }))
     }
 
-    fn shrink(&mut self, bytes: usize) {
+    /// Returns bytes that were taken.
+    pub fn shrink(&mut self, bytes: usize) {
         self.bytes -= bytes;
         self.budget.used.fetch_sub(bytes, Ordering::Relaxed);
     }
@@ -191,6 +231,8 @@ struct LimitedBody {
     reservation: Reservation,
     /// Maximum size in bytes.
     max_bytes: usize,
+    /// The error of another protocol for a larger message.
+    too_large: Option<fn(usize) -> Status>,
     /// Deadline for reading the body; none for a stream.
     deadline: Option<Pin<Box<Sleep>>>,
     /// The first bytes, which hold the length of the message.
@@ -204,6 +246,7 @@ impl LimitedBody {
             body,
             reservation,
             max_bytes,
+            too_large: None,
             deadline: time_limit.map(|time_limit| Box::pin(sleep(time_limit))),
             frame_header: Vec::new(),
             bytes_read: 0,
@@ -245,7 +288,8 @@ impl LimitedBody {
         let max_bytes = self.max_bytes;
         if declared.max(self.bytes_read.saturating_sub(FRAME_HEADER_BYTES)) > max_bytes {
             let problem = format!("has {} bytes; allowed are at most {max_bytes}", declared.max(self.bytes_read));
-            return Err(self.reservation.budget.refuse("size", ApiError::bad_request("request", problem)));
+            let error = self.reservation.budget.refuse("size", ApiError::bad_request("request", problem));
+            return Err(self.too_large.map_or(error, |too_large| too_large(declared)));
         }
         self.reservation.grow(data.len())
     }

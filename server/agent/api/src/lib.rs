@@ -13,12 +13,14 @@ mod barrier;
 mod browser;
 mod call;
 mod election;
+pub mod etcd;
 mod event;
 mod fencing;
 mod health;
 mod hierarchy;
 pub mod http;
 mod intake;
+mod listener;
 mod lock;
 mod membership;
 mod name;
@@ -41,37 +43,24 @@ pub use at::{ApiService, LevelRouterLayer, level_service};
 pub use browser::page_service;
 pub use health::readiness;
 pub use hierarchy::SITE_REPORTS_PREFIX;
-pub use intake::RequestLimitLayer;
+pub use intake::{RequestLimitLayer, Reservation};
+pub use listener::{serve_connections, server_builder};
 use quorate_agent_tls::ApiTls;
-use quorate_agent_transport::{ConnectionLimits, ListenSockets, ProtocolGuard, Refusals, incoming};
+use quorate_agent_transport::{ConnectionLimits, ListenSockets};
 use quorate_proto::FILE_DESCRIPTOR_SET;
 pub use shared::{
-    context::{AgentInfo, Context},
+    context::{AgentInfo, Caller, Context, WatchSlot},
+    deadline::DeadlineLayer,
     error::ApiError,
     map::timestamp,
     request::{ForwardedClient, client_of},
 };
-use tokio::time::timeout;
-use tokio_util::sync::CancellationToken;
-use tonic::transport::Server;
 use tonic_web::GrpcWebLayer;
 
-use self::{
-    services::{SERVICES, services},
-    shared::deadline::DeadlineLayer,
-};
+use self::services::{SERVICES, services};
 
 /// The standard health service.
 const HEALTH_SERVICE: &str = "grpc.health.v1.Health";
-/// Maximum number of concurrent calls on one connection.
-const MAX_STREAMS: u32 = 10_000;
-/// Maximum bytes of a request's headers.
-const MAX_HEADER_BYTES: u32 = 32 * 1024;
-/// Timeout for a client's answer to a keepalive ping, as in gRPC's default. An agent with thousands of clients on a
-/// busy machine may itself be slow to read the answer.
-const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(20);
-/// Grace period for open calls when the agent stops.
-const SHUTDOWN_GRACE: Duration = Duration::from_secs(3);
 
 /// The layers that each call passes before it reaches a service.
 #[derive(Clone, Debug)]
@@ -107,14 +96,7 @@ pub async fn serve(
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET);
         services.fold(builder, tonic_reflection::server::Builder::with_service_name)
     };
-    let routes = Server::builder()
-        .accept_http1(true)
-        .max_concurrent_streams(MAX_STREAMS)
-        // A client may cancel all its calls at once, and keep its connection.
-        .http2_max_pending_accept_reset_streams(Some(MAX_STREAMS as usize))
-        .http2_max_header_list_size(MAX_HEADER_BYTES)
-        .http2_keepalive_interval(Some(keepalive))
-        .http2_keepalive_timeout(Some(keepalive.min(KEEPALIVE_TIMEOUT)))
+    let routes = server_builder(keepalive)
         // This layer comes first, because gRPC-Web looks like native gRPC after the next one.
         .layer(layers.allowed_hosts)
         .layer(GrpcWebLayer::new())
@@ -130,22 +112,10 @@ pub async fn serve(
 
     let reporting = tokio::spawn(health::report_status(reporter, Arc::clone(&context)));
     let stopping = context.stopping.clone();
-    let refusals = Refusals::new("client", limits.refused.untrusted.clone());
-    let guard = match tls {
-        Some(tls) => {
-            ProtocolGuard::tls(move || tls.server_config(), move || context.gate.accepts_plain_text(), refusals)
-        }
-        None => ProtocolGuard::plain(refusals),
-    };
-    let disconnect = CancellationToken::new();
-    let serving = incoming(listener, limits, guard, disconnect.clone());
-    let serving = routes.serve_with_incoming_shutdown(serving, stopping.cancelled());
-    tokio::pin!(serving);
-    let result = tokio::select! {
-        result = &mut serving => result,
-        () = stopping.cancelled() => timeout(SHUTDOWN_GRACE, &mut serving).await.unwrap_or(Ok(())),
-    };
-    disconnect.cancel();
+    let serving = serve_connections(listener, context, limits, tls, |connections| {
+        routes.serve_with_incoming_shutdown(connections, stopping.cancelled_owned())
+    });
+    let result = serving.await;
     reporting.abort();
-    result.map_err(|error| error.to_string())
+    result
 }

@@ -10,6 +10,7 @@ use quorate_proto::v1::{
     barrier_service_server::{BarrierServiceServer, SERVICE_NAME as BARRIERS},
     call_service_server::{CallServiceServer, SERVICE_NAME as CALLS},
     election_service_server::{ElectionServiceServer, SERVICE_NAME as ELECTIONS},
+    etcd_service_server::{EtcdServiceServer, SERVICE_NAME as ETCD},
     event_service_server::{EventServiceServer, SERVICE_NAME as EVENTS},
     fencing_service_server::{FencingServiceServer, SERVICE_NAME as FENCING},
     hierarchy_service_server::{HierarchyServiceServer, SERVICE_NAME as HIERARCHY},
@@ -32,9 +33,9 @@ use super::{
 /// Maximum bytes of a request. This exceeds any cursor, which is the longest thing that a client sends.
 pub const MAX_REQUEST_BYTES: usize = 1024 * 1024;
 /// The names of the services.
-pub const SERVICES: [&str; 17] = [
+pub const SERVICES: [&str; 18] = [
     MEMBERSHIP, QUORUM, SESSIONS, NAMES, VALUES, LOCKS, ELECTIONS, BARRIERS, EVENTS, RECOVERY, ROLES, FENCING,
-    HIERARCHY, ACCESS, ADMIN, ADMISSION, CALLS,
+    HIERARCHY, ACCESS, ADMIN, ADMISSION, CALLS, ETCD,
 ];
 
 /// Builds the routes of all services.
@@ -44,6 +45,7 @@ pub fn services(context: &Arc<Context>) -> Routes {
         .add_service(SessionServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
         .add_service(NameServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
         .add_service(ValueServiceServer::new(Handlers).max_decoding_message_size(MAX_CHANGE_BYTES + MAX_REQUEST_BYTES))
+        .add_service(EtcdServiceServer::new(Handlers).max_decoding_message_size(MAX_CHANGE_BYTES + MAX_REQUEST_BYTES))
         .add_service(LockServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
         .add_service(ElectionServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))
         .add_service(BarrierServiceServer::new(Handlers).max_decoding_message_size(MAX_REQUEST_BYTES))

@@ -173,17 +173,21 @@ fn is_about_membership(request: &WatchEventsRequest) -> bool {
 
 /// Whether a quorum has confirmed a response. Values can have a leader before this agent has a grant.
 fn is_confirmed(method: &Method, response: &Response<Body>) -> bool {
-    method.name.starts_with("ValueService/")
+    is_about_storage(method)
         && !method.is_streaming
         && !response.headers().contains_key(Status::GRPC_STATUS)
         && response.extensions().get::<LocalRead>().is_none()
+}
+
+fn is_about_storage(method: &Method) -> bool {
+    ["ValueService/", "EtcdService/"].iter().any(|service| method.name.starts_with(service))
 }
 
 /// A function that returns why the data of a method is stale.
 type StalenessCheck = fn(&Readiness) -> Option<StaleReason>;
 
 fn staleness_check(method: &Method) -> StalenessCheck {
-    if method.name.starts_with("ValueService/") || method.name == "AdminService/Backup" {
+    if is_about_storage(method) || method.name == "AdminService/Backup" {
         Readiness::stale_storage
     } else {
         |now| now.stale

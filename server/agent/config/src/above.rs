@@ -117,6 +117,7 @@ impl AboveDraft {
             },
             access: Draft::from(below).access,
             http: HttpDraft { listen: Some(Text(None)), page: Some(Text(false)) },
+            etcd: <_>::default(),
             network: self.network,
             discovery,
             tls: TlsDraft { peer: self.tls.peer, ..TlsDraft::default() },

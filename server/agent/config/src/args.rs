@@ -7,8 +7,8 @@ use quorate_core::types::Network;
 
 use super::{
     draft::{
-        AccessDraft, ApiDraft, ApiTlsDraft, DiscoveryDraft, Draft, HttpDraft, LogDraft, MulticastDraft, NetworkDraft,
-        PeerTlsDraft,
+        AccessDraft, ApiDraft, ApiTlsDraft, DiscoveryDraft, Draft, EtcdDraft, HttpDraft, LogDraft, MulticastDraft,
+        NetworkDraft, PeerTlsDraft,
     },
     flags::{Overrides, flag, parse},
     model::MULTICAST_GROUP,
@@ -39,7 +39,15 @@ impl Args for SettingsArgs {
         ];
         let multicast = flag("multicast", "GROUP", false, MULTICAST_HELP);
         let multicast = multicast.num_args(0..=1).require_equals(true).default_missing_value(MULTICAST_GROUP);
-        let general = [vec![file], Draft::flags(), ApiDraft::flags(), HttpDraft::flags(), networks, LogDraft::flags()];
+        let general = [
+            vec![file],
+            Draft::flags(),
+            ApiDraft::flags(),
+            HttpDraft::flags(),
+            EtcdDraft::flags(),
+            networks,
+            LogDraft::flags(),
+        ];
         let groups: [(&str, Vec<Arg>); 7] = [
             ("Discovery", [DiscoveryDraft::flags(), vec![multicast], MulticastDraft::flags()].concat()),
             ("TLS", [PeerTlsDraft::flags(), ApiTlsDraft::flags()].concat()),
@@ -77,6 +85,7 @@ pub(super) fn apply(matches: &ArgMatches, draft: &mut Draft, origins: &mut Origi
     draft.api.apply(overrides)?;
     draft.access.apply(overrides)?;
     draft.http.apply(overrides)?;
+    draft.etcd.apply(overrides)?;
     draft.log.apply(overrides)?;
     apply_networks(overrides, "listen", &mut draft.network, |network| &mut network.listen)?;
     apply_networks(overrides, "advertise", &mut draft.network, |network| &mut network.advertise)?;

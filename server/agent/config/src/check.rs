@@ -47,13 +47,14 @@ pub(super) fn resolve(draft: Draft, origins: &Origins) -> Result<Config, ConfigE
 fn resolve_level(draft: Draft, level: u32, origins: &Origins) -> Result<Config, ConfigError> {
     let api_listen = listener(&draft.api.listen, DEFAULT_API_LISTEN, "api.listen", origins)?;
     let tls = tls::resolve(draft.tls, level, origins)?;
+    let etcd_listen = etcd_listen(draft.etcd.listen, origins)?;
     let mut config = Config {
         cluster: cluster(draft.cluster, origins)?,
         node_name: node_name(draft.node_name, origins)?,
         data_dir: draft.data_dir.map_or_else(|| DEFAULT_DATA_DIR.into(), |Text(path)| path),
         disabled_features: draft.disabled_features,
         api_listen,
-        api_advertise: api_advertise(draft.api.advertise, api_listen, origins)?,
+        api_advertise: advertise(draft.api.advertise, api_listen, "api.advertise", origins)?,
         api_allowed_hosts: allowed_hosts(&draft.api.allowed_hosts, origins)?,
         api_socket: draft.api.socket.map(|Text(path)| path),
         access: AccessConfig {
@@ -62,6 +63,11 @@ fn resolve_level(draft: Draft, level: u32, origins: &Origins) -> Result<Config, 
         },
         http_listen: http_listen(draft.http.listen, origins)?,
         http_page: draft.http.page.map_or(tls.api.is_none(), |Text(page)| page),
+        etcd_listen,
+        etcd_advertise: etcd_listen
+            .map(|listen| advertise(draft.etcd.advertise, listen, "etcd.advertise", origins))
+            .transpose()?
+            .flatten(),
         networks: networks(draft.network, level, origins)?,
         discovery: discovery(draft.discovery, origins)?,
         tls,
@@ -163,7 +169,10 @@ fn listener(
     key: &str,
     origins: &Origins,
 ) -> Result<SocketAddr, ConfigError> {
-    let address = slot.as_ref().map_or_else(|| parse_default(default), |&Text(address)| address);
+    check_listener(slot.as_ref().map_or_else(|| parse_default(default), |&Text(address)| address), key, origins)
+}
+
+fn check_listener(address: SocketAddr, key: &str, origins: &Origins) -> Result<SocketAddr, ConfigError> {
     if address.port() == 0 {
         return Err(origins.error(key, address, "its port must be 1 to 65535"));
     }
@@ -176,17 +185,24 @@ fn listener(
 fn http_listen(slot: Slot<Option<SocketAddr>>, origins: &Origins) -> Result<Option<SocketAddr>, ConfigError> {
     match slot {
         Some(Text(None)) => Ok(None),
-        Some(Text(Some(address))) => {
-            listener(&Some(Text(address)), DEFAULT_HTTP_LISTEN, "http.listen", origins).map(Some)
-        }
+        Some(Text(Some(address))) => check_listener(address, "http.listen", origins).map(Some),
         None => Ok(Some(parse_default(DEFAULT_HTTP_LISTEN))),
     }
 }
 
+fn etcd_listen(slot: Slot<Option<SocketAddr>>, origins: &Origins) -> Result<Option<SocketAddr>, ConfigError> {
+    slot.and_then(|Text(address)| address).map(|address| check_listener(address, "etcd.listen", origins)).transpose()
+}
+
 /// Resolves the address advertised to clients. A wildcard listener needs none: clients already have an address for it.
-fn api_advertise(slot: Slot<String>, listen: SocketAddr, origins: &Origins) -> Result<Option<String>, ConfigError> {
+fn advertise(
+    slot: Slot<String>,
+    listen: SocketAddr,
+    key: &str,
+    origins: &Origins,
+) -> Result<Option<String>, ConfigError> {
     let Some(Text(text)) = slot else { return Ok(None) };
-    hosts::advertised(&text, listen.port()).map(Some).map_err(|error| origins.error("api.advertise", text, error))
+    hosts::advertised(&text, listen.port()).map(Some).map_err(|error| origins.error(key, text, error))
 }
 
 fn allowed_hosts(names: &[String], origins: &Origins) -> Result<Vec<String>, ConfigError> {
@@ -316,6 +332,7 @@ fn check_core_settings(config: &Config, origins: &Origins) -> Result<(), ConfigE
 fn check_distinct_listeners(config: &Config, origins: &Origins) -> Result<(), ConfigError> {
     let mut listeners = vec![("api.listen".to_owned(), config.api_listen)];
     listeners.extend(config.http_listen.map(|address| ("http.listen".to_owned(), address)));
+    listeners.extend(config.etcd_listen.map(|address| ("etcd.listen".to_owned(), address)));
     let mut prefix = String::new();
     for config in std::iter::successors(Some(config), |config| config.above.as_deref()) {
         let peers = config.networks.iter().enumerate();

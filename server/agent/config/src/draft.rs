@@ -44,6 +44,8 @@ draft! {
         api: ApiDraft,
         access: AccessDraft,
         http: HttpDraft,
+        #[serde(skip_serializing_if = "is_default")]
+        etcd: EtcdDraft,
         network: Vec<NetworkDraft>,
         discovery: DiscoveryDraft,
         #[serde(skip_serializing_if = "is_default")]
@@ -96,6 +98,16 @@ draft! {
         /// Serve the web page there, which shows the cluster to anyone who can reach it: "on" or "off" [default: on, unless
         /// the API uses TLS]
         page: Slot<bool> => http_page "WHETHER",
+    }
+}
+
+draft! {
+    /// `[etcd]`
+    EtcdDraft in "etcd." {
+        /// Where clients of etcd's v3 protocol are served, such as 127.0.0.1:2379, or "off" [default: off]
+        listen: Slot<Option<SocketAddr>> => etcd_listen "ADDR",
+        /// Where those clients reach this node, when that differs
+        advertise: Slot<String> => etcd_advertise "HOST[:PORT]",
     }
 }
 
@@ -236,6 +248,10 @@ impl From<&Config> for Draft {
             },
             access: AccessDraft { mode: some(&config.access.mode), service_users: config.access.service_users.clone() },
             http: HttpDraft { listen: some(&config.http_listen), page: some(&config.http_page) },
+            etcd: EtcdDraft {
+                listen: config.etcd_listen.map(|address| Text(Some(address))),
+                advertise: config.etcd_advertise.clone().map(Text),
+            },
             network: config.networks.iter().map(NetworkDraft::from).collect(),
             discovery: DiscoveryDraft::from(&config.discovery),
             tls: TlsDraft::from(&config.tls),

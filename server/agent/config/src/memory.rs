@@ -1,6 +1,6 @@
 //! The size of the caches, from the memory limit of the agent's control group (D5).
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, sync::LazyLock};
 
 use super::Config;
 
@@ -21,6 +21,13 @@ impl Config {
 #[must_use]
 pub fn memory_limit() -> usize {
     lowest_limit(&fs::read_to_string("/proc/self/cgroup").unwrap_or_default(), Path::new("/sys/fs/cgroup"))
+}
+
+/// Returns the maximum size of a response to a client of etcd, in bytes. An agent holds a few copies of a response.
+#[must_use]
+pub fn max_response_bytes() -> usize {
+    static BYTES: LazyLock<usize> = LazyLock::new(|| (memory_limit() / 16).clamp(8 * MIB, 1024 * MIB));
+    *BYTES
 }
 
 /// Returns the lowest limit of the process's control group and those above it, in version 1 or 2.

@@ -45,6 +45,10 @@ pub struct Config {
     /// Whether the browser page is served over HTTP. It shows the cluster to any client that reaches it. Defaults to
     /// on, unless the API uses TLS.
     pub http_page: bool,
+    /// Where clients of etcd's protocol are served; none when switched off.
+    pub etcd_listen: Option<SocketAddr>,
+    /// Where those clients reach this node, as `host:port`, when that differs from `etcd_listen`.
+    pub etcd_advertise: Option<String>,
     /// The networks over which peers are reached, in order of preference; 1 to 8.
     pub networks: Vec<NetworkConfig>,
     /// Settings for the discovery of peers.

@@ -2,7 +2,7 @@
 //!
 //! An entry without a range belongs to the core, which checks it: see [`Settings`].
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use quorate_core::{
     Settings,
@@ -138,7 +138,7 @@ impl Config {
             redial_max: timing.redial_max,
             lease: self.quorum.lease,
             voter_grace: self.quorum.voter_grace,
-            profile: Arc::new(profile(&self.quorum, &self.labels, self.features())),
+            profile: Arc::new(self.profile()),
             slack: defaults(self.level).slack,
             secret: Secret(*uuid::Uuid::new_v4().as_bytes()),
             history: limits.history,
@@ -158,15 +158,29 @@ impl Config {
             ..Settings::new(&self.cluster, identity, endpoints)
         }
     }
-}
 
-/// Returns the profile that the node announces.
-fn profile(quorum: &QuorumConfig, labels: &BTreeMap<String, String>, features: Features) -> Profile {
-    Profile {
-        features,
-        seat: <_>::default(),
-        candidacy: quorum.vote,
-        bootstrap_expect: u32::try_from(quorum.bootstrap_expect).unwrap_or(0),
-        labels: labels.iter().map(|(key, value)| (key.clone(), value.clone())).collect(),
+    /// Returns the profile that the node announces.
+    fn profile(&self) -> Profile {
+        let scheme = if self.tls.api.is_some() || self.tls.api_authority { "https" } else { "http" };
+        let etcd_address = self.etcd_advertise.clone().or(self.etcd_listen.map(|listen| self.reachable(listen)));
+        Profile {
+            features: self.features(),
+            seat: <_>::default(),
+            candidacy: self.quorum.vote,
+            bootstrap_expect: u32::try_from(self.quorum.bootstrap_expect).unwrap_or(0),
+            labels: self.labels.iter().map(|(key, value)| (key.clone(), value.clone())).collect(),
+            etcd_url: etcd_address.map(|address| format!("{scheme}://{address}")).unwrap_or_default(),
+            http_address: self.http_listen.map(|listen| self.reachable(listen)).unwrap_or_default(),
+        }
+    }
+
+    /// Returns the address of a listener as `host:port`. A wildcard gets the host that the node advertises to clients, or else to peers.
+    fn reachable(&self, listen: SocketAddr) -> String {
+        let advertised =
+            self.api_advertise.as_deref().or(self.networks.first().map(|network| network.advertise.as_str()));
+        match advertised.and_then(|address| address.rsplit_once(':')) {
+            Some((host, _)) if listen.ip().is_unspecified() => format!("{host}:{}", listen.port()),
+            _ => listen.to_string(),
+        }
     }
 }

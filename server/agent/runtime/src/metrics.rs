@@ -65,6 +65,8 @@ pub struct Load {
     pub failed_stops: usize,
     /// The number and the duration of writes to the cluster database.
     pub database: quorate_consensus::DiskStats,
+    /// The keys of etcd's clients in this node's copy.
+    pub etcd: quorate_core::values::etcd::Head,
 }
 
 /// The metrics of one agent. Clones share them.
@@ -141,6 +143,11 @@ metric_set! {
         failed_stops: Gauge = "Instances on this node that fail to stop",
         database_writes: Counter = "Writes to the cluster database",
         database_write_seconds: Counter<f64, AtomicU64> = "Time that these writes took",
+        etcd_keys: Gauge = "Keys of etcd's clients in the copy of this node",
+        etcd_bytes: Gauge = "Bytes of those keys that count towards the quota",
+        etcd_history_bytes: Gauge = "Bytes of the history of those keys",
+        etcd_leases: Gauge = "Leases of etcd's clients in the copy of this node",
+        etcd_revision: Gauge = "Revision of those keys",
         certificate_expiry_seconds: Family<Labels<String>, Gauge> =
             "When a certificate of this agent expires, in seconds of Unix time",
     }
@@ -158,6 +165,7 @@ metric_set! {
             "Connections refused because of a limit, a late or too long first request, or missing trust",
         requests_refused: Family<Labels, Counter> =
             "Requests refused before they were read: too many connections, too large, too slow, no room, host not allowed",
+        etcd_requests: Family<Labels<String, 2>, Counter> = "Calls of the etcd listener, by method and result",
     }
 }
 
@@ -344,6 +352,12 @@ impl Metrics {
         }
     }
 
+    /// Counts a call of the etcd listener. A stream counts as a success if it opens.
+    pub fn count_etcd_request(&self, method: &str, is_success: bool) {
+        let result = if is_success { "ok" } else { "error" };
+        self.0.agent.etcd_requests.get_or_create(&[("method", method.into()), ("result", result.into())]).inc();
+    }
+
     /// Sets the expiry of a certificate, in seconds of Unix time.
     pub fn set_certificate_expiry(&self, file: &std::path::Path, at: i64) {
         self.0.node.certificate_expiry_seconds.get_or_create(&[("file", file.display().to_string())]).set(at);
@@ -368,6 +382,11 @@ impl Metrics {
             node.service_not_ready.get_or_create(&[("service", service.clone())]).set(to_gauge(*instances));
         }
         node.sample_replicas(&load.replicas);
+        node.etcd_keys.set(load.etcd.count.cast_signed());
+        node.etcd_bytes.set(load.etcd.quota_bytes().cast_signed());
+        node.etcd_history_bytes.set(load.etcd.history_bytes.cast_signed());
+        node.etcd_leases.set(load.etcd.leases.cast_signed());
+        node.etcd_revision.set(load.etcd.revision.cast_signed());
         node.database_writes.inner().store(load.database.writes, Ordering::Relaxed);
         node.database_write_seconds.inner().store(load.database.total_time.as_secs_f64().to_bits(), Ordering::Relaxed);
     }

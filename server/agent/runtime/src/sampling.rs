@@ -67,6 +67,8 @@ fn load(reader: &NodeReader<'_>) -> Load {
         ("leases", values.leases as f64 / MAX_LEASES as f64),
         ("values", values.count as f64 / MAX_VALUES as f64),
         ("values_bytes", values.bytes as f64 / MAX_TOTAL_BYTES as f64),
+        ("etcd_bytes", values.etcd.quota_bytes() as f64 / quorate_core::values::etcd::QUOTA_BYTES as f64),
+        ("etcd_leases", values.etcd.leases as f64 / MAX_LEASES as f64),
     ]);
     let units = reader.recovery().units();
     let instances = UNIT_STATES.map(|(state, name)| (name, units.iter().filter(|unit| unit.state == state).count()));
@@ -85,5 +87,6 @@ fn load(reader: &NodeReader<'_>) -> Load {
         not_ready: not_ready.into_iter().map(|(service, count)| (service.to_string(), count)).collect(),
         replicas: status.map(|status| status.replicas).unwrap_or_default(),
         database: reader.database(),
+        etcd: values.etcd,
     }
 }

@@ -16,7 +16,7 @@ const MAX_HTTP_CONNECTIONS: usize = 256;
 /// Connection limit of each listener.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct ConnectionBudget {
-    /// Limit for clients.
+    /// Limit for clients, at the API and at the etcd listener.
     pub(super) clients: usize,
     /// Limit for peers, on each network.
     pub(super) peers: usize,
@@ -55,17 +55,21 @@ impl ConnectionBudget {
         let remaining = allowed.saturating_sub(MIN_RESERVED.max(allowed / 16));
         let share = |part: usize| (remaining / part).clamp(2, max_connections);
         Self {
-            clients: share(3),
+            clients: share(3 * client_listeners(config)),
             peers: share(4 * config.networks.len().max(1)),
             http: share(8).min(MAX_HTTP_CONNECTIONS),
         }
     }
 }
 
+fn client_listeners(config: &Config) -> usize {
+    1 + usize::from(config.etcd_listen.is_some())
+}
+
 /// Returns the number of descriptors needed: for clients, for incoming and outgoing peers on each network, and for the
 /// agent itself.
 fn needed_descriptors(config: &Config) -> usize {
-    let listeners = 1 + config.networks.len();
+    let listeners = client_listeners(config) + config.networks.len();
     config.limits.max_connections * listeners + config.limits.max_nodes * config.networks.len() + RESERVED
 }
 

@@ -44,8 +44,7 @@ pub(super) async fn watch(handle: Handle, files: Files, problems: Problems) {
 /// Returns whether there are many values, and the cluster's files take more than half of the disk.
 async fn is_filled_by_values(store: &Store, files: Files) -> bool {
     let names = [quorate_consensus::FILE, quorate_consensus::JOURNAL, quorate_values::FILE];
-    let usage = store.usage();
-    usage.bytes + usage.history_bytes > NEGLIGIBLE_BYTES
+    store.usage().total_bytes() > NEGLIGIBLE_BYTES
         && read_blocking(store, move |_| files.fills_most_of_disk(&names)).await
 }
 

@@ -122,7 +122,7 @@ pub(super) fn http_sources(
     metrics: Metrics,
     problems: Problems,
     allowed: AllowedHosts,
-    page: Option<ApiService>,
+    (page, discovery): (Option<ApiService>, Option<Arc<api::Context>>),
 ) -> http::Sources {
     let live = move || {
         let silence = last_response.elapsed();
@@ -130,5 +130,5 @@ pub(super) fn http_sources(
     };
     let ready = move || api::readiness(&handle, &problems);
     let (live, ready) = (Arc::new(live), Arc::new(ready));
-    http::Sources { allowed_hosts: allowed, metrics: Arc::new(move || metrics.encode()), live, ready, page }
+    http::Sources { allowed_hosts: allowed, metrics: Arc::new(move || metrics.encode()), live, ready, page, discovery }
 }

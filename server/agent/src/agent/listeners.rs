@@ -55,6 +55,8 @@ impl DeferredListener {
 pub struct Listeners {
     /// The public API.
     pub api: TcpListener,
+    /// Clients of etcd's protocol.
+    pub etcd: Option<TcpListener>,
     /// Metrics and health.
     pub http: Option<DeferredListener>,
     /// Peers, one listener for each network.
@@ -71,6 +73,10 @@ impl Listeners {
             serving.spawn(listen(purpose.into(), address)).await.map_err(AgentError::runtime)?
         };
         let api = listen_on_serving("the API (api.listen)", config.api_listen).await?;
+        let etcd = match config.etcd_listen {
+            Some(address) => Some(listen_on_serving("etcd's clients (etcd.listen)", address).await?),
+            None => None,
+        };
         let http = match config.http_listen {
             Some(address) => Some(match listen_on_serving("HTTP (http.listen)", address).await {
                 Ok(listener) => DeferredListener::Bound(listener),
@@ -109,7 +115,7 @@ impl Listeners {
             };
             peers.push((network.name.clone(), listener));
         }
-        Ok(Self { api, http, peers })
+        Ok(Self { api, etcd, http, peers })
     }
 }
 

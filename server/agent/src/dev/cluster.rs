@@ -204,6 +204,9 @@ impl Cluster {
             let name = self.style.node(index, &node.name, 6);
             text.push_str(&format!("{name} {pid:<8} {api:16} {peer:16} http://{}\n", node.http));
         }
+        if let Some(endpoints) = self.plan.etcd_endpoints() {
+            text.push_str(&format!("\nEndpoints for etcd's clients: {endpoints}\n"));
+        }
         let retention = if self.plan.keep_data { "kept" } else { "removed at the end" };
         text.push_str(&format!("\nData in {} ({retention}). Ctrl-C stops all nodes.\n", self.plan.data_dir.display()));
         if let (Some(first), Some(last)) = (self.plan.nodes.first(), self.children.values().last()) {

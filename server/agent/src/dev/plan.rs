@@ -42,6 +42,7 @@ pub(super) struct NodePlan {
     pub(super) api: SocketAddr,
     pub(super) peer: SocketAddr,
     pub(super) http: SocketAddr,
+    pub(super) etcd: Option<SocketAddr>,
     /// The cluster to which it belongs.
     pub(super) cluster: String,
     /// The address at which the node listens for other clusters, if there are any.
@@ -75,6 +76,18 @@ impl Plan {
         site_groups.chain([Group { name: TOP_CLUSTER.into(), nodes: all, level: Some(TOP_CLUSTER) }]).collect()
     }
 
+    /// Returns the URLs of the etcd listeners of the first cluster, with commas between them; none without such listeners.
+    pub(super) fn etcd_endpoints(&self) -> Option<String> {
+        let (cluster, scheme) =
+            (&self.nodes.first()?.cluster, if self.certificates.is_some() { "https" } else { "http" });
+        let urls = self
+            .nodes
+            .iter()
+            .filter(|node| node.cluster == *cluster)
+            .map(|node| Some(format!("{scheme}://{}", node.etcd?)));
+        Some(urls.collect::<Option<Vec<_>>>()?.join(","))
+    }
+
     /// Returns all addresses that must be free, each with its purpose.
     pub(super) fn addresses(&self) -> Vec<(String, SocketAddr)> {
         let node_addresses = |node: &NodePlan| {
@@ -85,7 +98,7 @@ impl Plan {
                 (format!("the peers of {name}"), node.peer),
                 (format!("HTTP of {name}"), node.http),
             ];
-            own.into_iter().chain(site_peer)
+            own.into_iter().chain(site_peer).chain(node.etcd.map(|etcd| (format!("etcd's clients of {name}"), etcd)))
         };
         self.nodes.iter().flat_map(node_addresses).collect()
     }
@@ -122,8 +135,10 @@ fn plan_node(site: u16, number: u16, args: &DevArgs, data_dir: &Path) -> NodePla
     // For machines without multicast. A few seeds are enough, since each node passes on the others' addresses.
     let others = (1..=args.nodes.min(SEED_COUNT)).filter(|&other| other != number);
     flags.extend(others.map(|other| format!("--seed={}", address(base, 100, first + other))));
+    let etcd = args.etcd.then(|| address(base, 400, first + number));
+    flags.extend(etcd.map(|etcd| format!("--etcd-listen={etcd}")));
     flags.extend(args.extra.iter().cloned());
-    NodePlan { name, api, peer, http, cluster, site_peer, flags }
+    NodePlan { name, api, peer, http, etcd, cluster, site_peer, flags }
 }
 
 impl NodePlan {

@@ -11,7 +11,7 @@ use crate::cli::DevArgs;
 
 fn args(nodes: u16, base_port: u16, extra: &[&str]) -> DevArgs {
     let extra = extra.iter().map(ToString::to_string).collect();
-    DevArgs { nodes, sites: 1, base_port, data_dir: None, respawn: false, tls: false, extra }
+    DevArgs { nodes, sites: 1, base_port, data_dir: None, respawn: false, tls: false, etcd: false, extra }
 }
 
 fn load_config(flags: &[String]) -> Config {

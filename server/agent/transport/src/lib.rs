@@ -45,6 +45,7 @@ use std::{
 
 pub use admission::{AdmissionCall, request_admission};
 use channel::CLOSE_TIMEOUT;
+pub use connection::Connection;
 pub use connector::{CallError, Connector};
 use dialler::Dial;
 pub use end_holder::report_holder_end;

@@ -121,6 +121,7 @@ pub fn change(message: pb::Change) -> Result<Change, RecordError> {
         | Kind::Audit(_)
         | Kind::Values(_)
         | Kind::ValuesCleanup(_)
+        | Kind::Etcd(_)
         | Kind::StagedValues(_)
         | Kind::Registry(_) => {
             return Err(RecordError::Kind);
@@ -153,7 +154,7 @@ pub fn applied(bytes: &[u8]) -> Result<Applied, RecordError> {
         AppliedKind::Done(_) => Applied::Done,
         AppliedKind::StaleRevision(revision) => Applied::Stale { revision },
         AppliedKind::Unknown(_) => Applied::Unknown,
-        AppliedKind::Values(_) => return Err(RecordError::Kind),
+        AppliedKind::Values(_) | AppliedKind::Etcd(_) => return Err(RecordError::Kind),
     })
 }
 

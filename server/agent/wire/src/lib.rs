@@ -13,6 +13,7 @@ pub mod access;
 mod bounds;
 mod coordination;
 pub mod database;
+pub mod etcd;
 mod fencing;
 mod frame;
 mod payload;

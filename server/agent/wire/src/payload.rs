@@ -147,6 +147,8 @@ fn report_to_pb(report: &Report) -> pb::Report {
         features: report.profile.features.0,
         seat_ability: quorum::seat_to_pb(report.profile.seat).0,
         seat_identity: quorum::seat_to_pb(report.profile.seat).1,
+        etcd_url: report.profile.etcd_url.clone(),
+        http_address: report.profile.http_address.clone(),
         features_used: report.features_used.0,
     }
 }
@@ -179,6 +181,8 @@ fn report(from: pb::Report) -> Result<Arc<Report>, WireError> {
             labels: quorum::labels(from.labels)?,
             features: Features(from.features),
             seat: quorum::seat(from.seat_ability, from.seat_identity),
+            etcd_url: text("report.etcd_url", from.etcd_url)?,
+            http_address: text("report.http_address", from.http_address)?,
         }),
         features_used: Features(from.features_used),
     }))

@@ -128,6 +128,8 @@ fn report() -> Arc<Report> {
         suffrage: Suffrage::Witness,
         features_used: Features(1 << 40),
         profile: Arc::new(Profile {
+            etcd_url: "http://10.0.0.1:2379".into(),
+            http_address: "10.0.0.1:7601".into(),
             candidacy: Candidacy::Witness,
             bootstrap_expect: 3,
             labels: vec![("rack".into(), "7".into()), ("zone".into(), "a".into())],

@@ -232,12 +232,12 @@ pub fn query(from: pb::ReadValues) -> Result<Query, WireError> {
 
 /// Encodes a cleanup.
 #[must_use]
-pub fn cleanup_to_pb(Cleanup { revision, history_bytes, request, leases }: Cleanup) -> pb::ValuesCleanup {
-    pb::ValuesCleanup { revision, history_bytes, request, leases }
+pub fn cleanup_to_pb(Cleanup { revision, history_bytes, request, leases, etcd }: Cleanup) -> pb::ValuesCleanup {
+    pb::ValuesCleanup { revision, history_bytes, request, leases, etcd: etcd.map(super::etcd::cleanup_to_pb) }
 }
 
 /// Reads a cleanup.
 #[must_use]
-pub fn cleanup(pb::ValuesCleanup { revision, history_bytes, request, leases }: pb::ValuesCleanup) -> Cleanup {
-    Cleanup { revision, history_bytes, request, leases }
+pub fn cleanup(pb::ValuesCleanup { revision, history_bytes, request, leases, etcd }: pb::ValuesCleanup) -> Cleanup {
+    Cleanup { revision, history_bytes, request, leases, etcd: etcd.map(super::etcd::cleanup) }
 }

@@ -37,6 +37,14 @@ impl<M: Machine> Consensus<M> {
     /// # Errors
     /// [`ProposeError`] says whether the change was made; after [`ProposeError::Unknown`] it may be made yet.
     pub async fn propose(&self, change: Vec<u8>) -> Result<Vec<u8>, ProposeError> {
+        self.propose_within(change, self.0.options.request_timeout).await
+    }
+
+    /// Makes a change like [`propose`](Self::propose), with another time limit.
+    ///
+    /// # Errors
+    /// Those of [`propose`](Self::propose).
+    pub async fn propose_within(&self, change: Vec<u8>, limit: Duration) -> Result<Vec<u8>, ProposeError> {
         if change.len() > MAX_CHANGE_BYTES {
             return Err(ProposeError::TooLarge { size: change.len(), limit: MAX_CHANGE_BYTES });
         }
@@ -50,7 +58,7 @@ impl<M: Machine> Consensus<M> {
             let written = running.batcher.write(change.clone()).await.ok_or(Refusal::Final(ProposeError::Unknown))?;
             written.map_err(|error| Refusal::from(RaftError::APIError(error)))
         };
-        let written = self.retry(&running, ProposeError::Unknown, attempt).await;
+        let written = self.retry(&running, (limit, ProposeError::Unknown), attempt).await;
         if matches!(written, Err(ProposeError::Unknown)) {
             running.record_unknown_outcome();
         }
@@ -69,7 +77,7 @@ impl<M: Machine> Consensus<M> {
             running.resolve_unknown_outcomes().await;
             running.raft.ensure_linearizable(ReadPolicy::ReadIndex).await.map_err(Refusal::from)
         };
-        self.retry(&running, ProposeError::NoQuorum, attempt).await.map(drop)
+        self.retry(&running, (self.0.options.request_timeout, ProposeError::NoQuorum), attempt).await.map(drop)
     }
 
     /// Whether this node leads, as far as it knows.
@@ -100,7 +108,7 @@ impl<M: Machine> Consensus<M> {
     pub(super) async fn retry<T, F>(
         &self,
         running: &ActiveRaft<M>,
-        timeout_error: ProposeError,
+        (limit, timeout_error): (Duration, ProposeError),
         mut attempt: impl FnMut() -> F,
     ) -> Result<T, ProposeError>
     where
@@ -108,7 +116,7 @@ impl<M: Machine> Consensus<M> {
     {
         let start = Instant::now();
         loop {
-            let forward = match timeout_at(start + self.0.options.request_timeout, attempt()).await {
+            let forward = match timeout_at(start + limit, attempt()).await {
                 Err(_) => return Err(timeout_error),
                 Ok(Ok(value)) => return Ok(value),
                 Ok(Err(Refusal::Final(error))) => return Err(error),

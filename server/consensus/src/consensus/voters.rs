@@ -94,7 +94,7 @@ impl<M: Machine> Consensus<M> {
         change: ChangeMembers<Peer, NodeInfo>,
     ) -> Result<(), ProposeError> {
         let attempt = || async { running.raft.change_membership(change.clone(), false).await.map_err(Refusal::from) };
-        self.retry(running, ProposeError::Unknown, attempt).await.map(drop)
+        self.retry(running, (self.0.options.request_timeout, ProposeError::Unknown), attempt).await.map(drop)
     }
 
     /// Waits until all of these nodes have nearly all of the log.

@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_core::values::{Command, Entry, Machine, Outcome, Tables};
+use quorate_core::values::{Command, Entry, Machine, Outcome, Tables, etcd};
 use redb::{Database, ReadableDatabase};
 
 use crate::{
@@ -47,15 +47,24 @@ impl OpenFile {
     }
 
     pub fn apply(&mut self, entry: Entry, command: Command<'_>) -> Result<Outcome> {
-        let mut batch = self.batch.take().map_or_else(|| WriteTables::begin(&self.database), Ok)?;
-        batch.1 = batch.1.or(self.changed_rows.take());
-        let outcome = self.machine.apply(&mut batch, entry, command)?;
-        self.batch = Some(batch);
         let bytes = match command {
             Command::Change(change) => ENTRY_OVERHEAD_BYTES + change.bytes() as u64,
             Command::Stage { piece, .. } => ENTRY_OVERHEAD_BYTES + piece.len() as u64,
             Command::Cleanup(_) | Command::Activate { .. } => MAX_BATCH_BYTES,
         };
+        self.write(bytes, |machine, batch| machine.apply(batch, entry, command))
+    }
+
+    /// Applies a change of keys whose log entry has this size.
+    pub fn apply_etcd(&mut self, entry: Entry, change: &etcd::Change, bytes: u64) -> etcd::Verdict<etcd::Receipt> {
+        self.write(ENTRY_OVERHEAD_BYTES + bytes, |machine, batch| machine.apply_etcd(batch, entry, change))
+    }
+
+    fn write<T>(&mut self, bytes: u64, apply: impl FnOnce(&mut Machine, &mut WriteTables) -> Result<T>) -> Result<T> {
+        let mut batch = self.batch.take().map_or_else(|| WriteTables::begin(&self.database), Ok)?;
+        batch.1 = batch.1.or(self.changed_rows.take());
+        let outcome = apply(&mut self.machine, &mut batch)?;
+        self.batch = Some(batch);
         (self.batch_bytes, self.unsynced_bytes) = (self.batch_bytes + bytes, self.unsynced_bytes + bytes);
         if self.batch_bytes >= MAX_BATCH_BYTES {
             self.commit()?;

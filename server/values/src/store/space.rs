@@ -6,8 +6,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_core::values::Usage;
-
 use super::{FILE, Store, rebuild::Rebuild};
 use crate::tables::storage_error;
 
@@ -62,8 +60,9 @@ impl Store {
     /// Returns unused space to the file system, if there is much. Returns false if that must be tried again later. Blocks.
     pub fn reclaim_space(&self) -> io::Result<bool> {
         let Some(files) = &self.0.location.files else { return Ok(true) };
-        let Usage { count, bytes, history_bytes, staged_bytes, leases, requests, .. } = self.usage();
-        let data_bytes = bytes + history_bytes + staged_bytes + (count + leases + requests) * ROW_OVERHEAD_BYTES;
+        let usage = self.usage();
+        let rows = usage.total_count() + usage.total_leases() + usage.requests;
+        let data_bytes = usage.total_bytes() + usage.staged_bytes + rows * ROW_OVERHEAD_BYTES;
         let mut policy = self.0.compaction.lock().unwrap_or_else(PoisonError::into_inner);
         let is_needed = policy.is_needed(files.disk_bytes(FILE), data_bytes, files.available_bytes() == 0);
         if !is_needed || !policy.is_allowed() {

@@ -77,7 +77,7 @@ fn usage_does_not_block_while_change_waits_for_disk() {
     }
     let (sender, receiver) = mpsc::channel();
     let reader = store.clone();
-    thread::spawn(move || sender.send(reader.usage()));
+    thread::spawn(move || sender.send(reader.usage()).is_ok());
     assert_eq!(receiver.recv_timeout(Duration::from_secs(60)), Ok(Usage::default()));
     drop(blocker);
     change.join().unwrap();

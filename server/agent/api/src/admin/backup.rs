@@ -11,9 +11,13 @@ use quorate_agent_runtime::{
 use quorate_backup::{BLOCK_HEADER_BYTES, VALUES_MARKER, encode_block};
 use quorate_core::{
     StaleReason,
+    types::Features,
     values::{Export, MemoryTables, Query},
 };
-use quorate_proto::{store::v1::BackupValues, v1::BackupResponse};
+use quorate_proto::{
+    store::v1::{BackupValues, EtcdRequest, EtcdStatus, etcd_request},
+    v1::BackupResponse,
+};
 use quorate_values::{Pieces, Store, View};
 use tokio::{sync::mpsc, task::spawn_blocking};
 use tokio_stream::wrappers::ReceiverStream;
@@ -102,19 +106,29 @@ async fn values_snapshot(caller: &Caller) -> Result<(Option<Arc<View>>, u64, boo
     let Some(store) = caller.handle.local_values().filter(|_| has_copy).map(|values| values.store().clone()) else {
         let text =
             "this node does not vote, so it has no current copy of the durable values: take the backup from a voter";
-        let page = Some(latest.await?).filter(|page| page.values.is_empty());
+        let has_keys = latest_etcd_status(caller).await?.revision > 1;
+        let page = Some(latest.await?).filter(|page| page.values.is_empty() && !has_keys);
         return page
             .map(|page| (None, page.revision, false))
             .ok_or(ApiError::ClusterState { state: "satellite", text });
     };
     let catch_up = async {
-        let revision = latest.await.ok()?.revision;
-        store.watch().wait_for(|usage| usage.revision >= revision).await.ok().map(drop)
+        let (revision, index) = (latest.await.ok()?.revision, latest_etcd_status(caller).await.ok()?.index);
+        store.watch().wait_for(|usage| usage.revision >= revision && usage.applied >= index).await.ok().map(drop)
     };
     let stale = is_cut_off || with_deadline(LEADER_TIMEOUT, catch_up).await.flatten().is_none();
     let view = read_blocking(&store, Store::view).await.map_err(|_| STALE_ERROR)?;
     let revision = view.revision();
     Ok((Some(Arc::new(view)), revision, stale))
+}
+
+/// Returns the leader's status of the keys of etcd's clients; zeros while a member lacks their feature.
+async fn latest_etcd_status(caller: &Caller) -> Result<EtcdStatus, ApiError> {
+    if caller.check_features(Features::ETCD_KEYS).await.is_err() {
+        return Ok(EtcdStatus::default());
+    }
+    let answer = caller.request_leader(EtcdRequest { kind: Some(etcd_request::Kind::Status(true)) }).await?;
+    Ok(answer.status.unwrap_or_default())
 }
 
 fn pieces(view: Option<Arc<View>>) -> Pieces {

@@ -20,7 +20,7 @@ use quorate_core::{
     values::check_piece,
 };
 use quorate_proto::{
-    store::v1::{StagedValues, change::Kind},
+    store::v1::{StagedValues, change::Kind, etcd_request},
     v1::{RestoreRequest, RestoreResponse},
 };
 use quorate_values::Store;
@@ -28,10 +28,12 @@ use tokio::time::{sleep, timeout};
 use tonic::{Status, Streaming};
 use uuid::Uuid;
 
-use crate::shared::{context::Caller, error::ApiError, map};
+use crate::shared::{context::Caller, deadline::with_deadline, error::ApiError, map};
 
 /// How long the next message of a restore may take.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+/// Time for which an agent without a copy waits for the leader's count of leases. A dry run needs no quorum.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pieces between two checks of the disks. Every voter must apply the pieces before it can apply the entry that discards them.
 const PIECES_PER_SPACE_CHECK: u64 = 4;
 /// Bytes of values that a dry run accepts on any disk, since a restore stages them before its first check.
@@ -104,8 +106,8 @@ impl Restore {
                 return Err(ApiError::ClusterState { state: "maintenance", text }.into());
             }
         }
-        let needs_history = rules.features.contains(Features::VALUE_HISTORY);
-        let mut staging = Staging { caller, restore_id: Uuid::new_v4().as_u64_pair().0, pieces: 0, needs_history };
+        let mut staging =
+            Staging { caller, restore_id: Uuid::new_v4().as_u64_pair().0, pieces: 0, features: rules.features };
         // The last piece waits for the end of the file, so a small file that is damaged adds nothing to the log.
         let (mut last, mut bytes) = (None, 0);
         while let Some(Part::Piece(piece)) = self.next_part().await? {
@@ -117,6 +119,8 @@ impl Restore {
         }
         let values = self.decoder.finish().map_err(bad_backup)?.value_count;
         let voter_policy_differs = caller.handle.quorum().await.map_err(ApiError::from)?.policy != rules.policy;
+        with_deadline(STATUS_TIMEOUT, caller.read_keys_locally::<()>(etcd_request::Kind::Status(true))).await;
+        let etcd_lease_count = if values.is_some() { caller.etcd_status().leases } else { 0 };
         if self.dry_run {
             check_space(caller, bytes).await?;
         } else {
@@ -158,6 +162,7 @@ impl Restore {
             values_kept: values.is_none(),
             voter_policy_differs,
             disabled_services,
+            etcd_lease_count,
         })
     }
 
@@ -182,7 +187,8 @@ struct Staging<'a> {
     caller: &'a Caller,
     restore_id: u64,
     pieces: u64,
-    needs_history: bool,
+    /// The features that the cluster of the backup used.
+    features: Features,
 }
 
 impl Staging<'_> {
@@ -192,7 +198,10 @@ impl Staging<'_> {
 
     async fn add(&mut self, piece: Vec<u8>) -> Result<(), ApiError> {
         if self.pieces == 0 {
-            self.caller.start_value_history(self.needs_history).await?;
+            self.caller.start_value_history(self.features.contains(Features::VALUE_HISTORY)).await?;
+            if self.features.contains(Features::ETCD_KEYS) {
+                self.caller.use_features(Features::ETCD_KEYS).await?;
+            }
         } else if self.pieces.is_multiple_of(PIECES_PER_SPACE_CHECK) && is_any_voter_full(&self.caller.handle).await {
             return Err(ApiError::DISK_FULL);
         }

@@ -4,6 +4,7 @@
 //! calls pass. This module knows three functions of the agent, those calls, and the allowed host names. A client that is
 //! slow, or never ends its connection, takes one of a bounded number of connections, for a limited time.
 
+mod discovery;
 mod reply;
 
 use std::{convert::Infallible, sync::Arc, time::Duration};

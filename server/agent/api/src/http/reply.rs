@@ -10,12 +10,14 @@ use hyper::{
 use tonic::body::Body;
 use tower::ServiceExt;
 
-use crate::{AllowedHosts, ApiService};
+use super::discovery::{self, MEMBERS_PATH, NAMES_PATH};
+use crate::{AllowedHosts, ApiService, Context};
 
 const TEXT_TYPE: &str = "text/plain; charset=utf-8";
 const METRICS_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 const INDEX: &str = "Quorate node agent\n\n/         in a browser: the cluster, live\n/metrics  metrics for Prometheus\n\
-                     /livez    200 while the agent works\n/readyz   200 while the agent has quorum and current data\n";
+                     /livez    200 while the agent works\n/readyz   200 while the agent has quorum and current data\n\
+                     /discovery/members, /discovery/names  targets for Prometheus\n";
 
 /// The files of the page. `make page` builds them from sdk-bindings/typescript/page.
 const PAGE_FILES: [(&str, &str, &str); 3] = [
@@ -40,12 +42,27 @@ pub struct Sources {
     pub ready: Arc<dyn Fn() -> Result<(), String> + Send + Sync>,
     /// The API calls that the page makes. `None` if the page is off.
     pub page: Option<ApiService>,
+    /// The source of the targets for Prometheus. `None` if the page is off, since they show the cluster too.
+    pub discovery: Option<Arc<Context>>,
 }
 
 /// Returns the response to a request. For HEAD, hyper omits the body.
 pub(super) async fn respond(request: Request<Incoming>, sources: &Sources) -> Response<Body> {
     if let Some(refusal) = sources.allowed_hosts.refusal(&request) {
         return refusal;
+    }
+    if [MEMBERS_PATH, NAMES_PATH].contains(&request.uri().path()) {
+        let Some(context) = &sources.discovery else {
+            return reply(
+                StatusCode::FORBIDDEN,
+                TEXT_TYPE,
+                "this list shows the cluster: switch http.page on to serve it\n".into(),
+            );
+        };
+        return match discovery::targets(context, &request.into_parts().0).await {
+            Ok(targets) => reply(StatusCode::OK, "application/json", targets),
+            Err((status, text)) => reply(status, TEXT_TYPE, text),
+        };
     }
     match &sources.page {
         Some(calls) if request.uri().path().starts_with("/quorate.v1.") => {

@@ -26,7 +26,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};
 
 use super::{
-    coalesced::Coalesced, cursor::CursorCodec, error::ApiError, map, memory::MemoryBudget,
+    coalesced::Coalesced, cursor::CursorCodec, error::ApiError, etcd_status::NewestStatus, map, memory::MemoryBudget,
     recovery_monitor::RecoveryMonitor, relay::ValueRelay,
 };
 
@@ -95,6 +95,7 @@ pub struct Context {
     pub memory: MemoryBudget,
     /// The bits of features that the cluster is known to use.
     pub(super) features: AtomicU64,
+    pub(super) etcd_status: NewestStatus,
 }
 
 /// The permit of one call, with the context of the level that issued it. All work that needs a permit is a method of
@@ -157,6 +158,7 @@ impl Context {
             max_watchers,
             memory: MemoryBudget::new(memory_limit()),
             features: AtomicU64::default(),
+            etcd_status: NewestStatus::default(),
         }
     }
 
@@ -191,6 +193,12 @@ impl Context {
     pub fn storage_header(&self, revision: u64) -> Option<ResponseHeader> {
         let stale = self.handle.readiness().stale_storage().is_some();
         self.header().map(|header| ResponseHeader { revision, stale, ..header })
+    }
+
+    /// Returns the header of a response that a quorum has confirmed.
+    #[must_use]
+    pub fn confirmed_header(&self, revision: u64) -> Option<ResponseHeader> {
+        self.header().map(|header| ResponseHeader { revision, stale: false, ..header })
     }
 
     /// Returns the response header for the current view.

@@ -1,8 +1,25 @@
-//! Checks that a node in a request is a member.
+//! Checks that a node in a request is a member, and selects the nodes for lists of addresses.
+
+use std::net::SocketAddr;
+
+use quorate_core::status::{MembershipState, NodeStatus};
 
 use super::{context::Caller, error::ApiError};
 
+fn is_loopback(address: &str) -> bool {
+    address.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_loopback())
+}
+
 impl Caller {
+    /// Returns whether clients of this agent are told of a node's listener at `host:port`. A failed node stays in such a list, so that
+    /// it is found again. The loopback address of another machine would lead clients to their own.
+    #[must_use]
+    pub fn is_listed(&self, node: &NodeStatus, address: &str) -> bool {
+        let is_here =
+            node.name == self.info.identity.name || node.endpoints.iter().any(|(_, peer)| is_loopback(peer.as_str()));
+        !address.is_empty() && node.membership != MembershipState::Evicted && (is_here || !is_loopback(address))
+    }
+
     /// Checks that a node is in this node's view.
     ///
     /// # Errors

@@ -11,6 +11,7 @@ pub mod deadline;
 pub mod departure;
 mod duties;
 pub mod error;
+mod etcd_status;
 pub mod events;
 mod features;
 pub mod implicit;

@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use quorate_agent_access::Permit;
-use quorate_agent_runtime::requests::{Obstacle, RequestError, TypedRequest};
+use quorate_agent_runtime::{
+    driver::QuorumState,
+    requests::{Obstacle, RequestError, TypedRequest},
+};
 use quorate_core::request::Certainty;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -11,6 +14,8 @@ use super::{certainty, context::Caller, deadline::time_left, error::ApiError};
 
 /// Time for which a request is repeated. It covers a change of the leader.
 pub const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
+/// Time after which an attempt that changes nothing gives way to a new leader.
+const OVERDUE_AFTER: Duration = Duration::from_millis(500);
 /// Time between two attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -39,12 +44,19 @@ impl Caller {
             let known_rules = author.as_ref().map_or(0, |author| author.rules_revision);
             // For a change, an early timeout would give the caller no more information than its own deadline does.
             let limit = if request.is_change() { Duration::MAX } else { time_left(Duration::MAX) };
-            let reply = timeout(limit, self.handle.request_as(author, None, request.clone())).await;
+            let reply = tokio::select! {
+                biased;
+                reply = timeout(limit, self.handle.request_as(author, None, request.clone())) => reply,
+                () = self.until_next_grant(), if !request.is_change() => Ok(Err(RequestError::NotDone(Obstacle::NotLeader))),
+            };
             let last = match reply.unwrap_or(Err(RequestError::OutcomeUnknown)) {
                 Ok(response) if is_final(&response) => break Ok(response),
                 Ok(response) => Ok(response),
                 Err(failure) => {
                     effect = if request.is_change() { effect.after(&failure) } else { effect };
+                    if effect == Certainty::Unknown && !request.is_idempotent() {
+                        break Err(ApiError::OutcomeUnknown);
+                    }
                     if let Err(error) = prepare_retry(failure, &self.permit, known_rules).await {
                         break Err(error);
                     }
@@ -61,6 +73,19 @@ impl Caller {
         let was_made = request.is_change() && result.as_ref().is_ok_and(R::was_applied);
         certainty::record(if was_made { effect.max(Certainty::Effect) } else { effect });
         result.map_err(|error| error.with_certainty(effect))
+    }
+
+    /// Waits until an attempt is overdue and quorum has been granted anew. A leader whose disk hangs keeps its links, but another
+    /// node takes over, and a renewal must reach that one before its lease ends (D6).
+    fn until_next_grant(&self) -> impl Future<Output = ()> + Send {
+        let known = self.handle.epoch();
+        async move {
+            sleep(OVERDUE_AFTER).await;
+            let is_newer = |state: &QuorumState| state.granted.as_ref().is_some_and(|(epoch, _)| epoch.0 > known);
+            if self.handle.watch_quorum().wait_for(is_newer).await.is_err() {
+                std::future::pending().await
+            }
+        }
     }
 }
 

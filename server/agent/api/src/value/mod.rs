@@ -36,11 +36,6 @@ use super::{
 const DEFAULT_PAGE_SIZE: usize = 100;
 
 impl Caller {
-    /// Returns the header of a response that a quorum has confirmed.
-    fn confirmed_header(&self, revision: u64) -> Option<ResponseHeader> {
-        self.header().map(|header| ResponseHeader { revision, stale: false, ..header })
-    }
-
     /// Returns the response of a read. Only a local read can be stale.
     fn read_response<T>(
         &self,

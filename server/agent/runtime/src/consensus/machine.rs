@@ -8,7 +8,7 @@ use quorate_consensus::Machine;
 use quorate_core::{
     database::{Applied, Database, EPOCHS_SKIPPED, RecordKind, Rules},
     types::{Epoch, Features, NodeName, WallTime},
-    values::{Command, Entry, Outcome},
+    values::{Command, Entry, Outcome, etcd},
 };
 use quorate_proto::store::v1::{self as pb, change::Kind};
 use quorate_values::{FILE, Store};
@@ -125,18 +125,38 @@ impl StateMachine {
     }
 
     fn apply_values(&mut self, index: u64, time: WallTime, command: Command<'_>) -> io::Result<Outcome> {
-        let Some(values) = &self.values else { return Ok(Outcome::Forgotten) };
-        let epoch = self.database.grant.as_ref().map(|grant| grant.epoch).unwrap_or_default();
-        let apply = || values.apply(Entry { index, time, epoch, has_history: self.has_history() }, command);
-        // The heartbeats of the log share this thread, and must go on during long work.
         let is_short =
             matches!(command, Command::Change(change) if change.delete_range.is_none() && change.revoke.is_none());
+        let outcome = self.apply_to_store(index, time, is_short, |values, entry| values.apply(entry, command))?;
+        Ok(outcome.unwrap_or(Outcome::Forgotten))
+    }
+
+    /// Applies a change of the keys of etcd's clients, whose entry has this size.
+    fn apply_etcd(&mut self, index: u64, time: WallTime, change: &etcd::Change, bytes: usize) -> io::Result<Vec<u8>> {
+        let apply = |values: &Store, entry| values.apply_etcd(entry, change, bytes as u64);
+        let result = self.apply_to_store(index, time, change.kind.is_short(), apply)?;
+        let receipt = wire::etcd::receipt_to_pb(result.unwrap_or(Err(etcd::Error::Unknown)));
+        Ok(pb::Applied { kind: Some(pb::applied::Kind::Etcd(receipt)) }.encode_to_vec())
+    }
+
+    /// Applies an entry to the store of values; none without a store.
+    fn apply_to_store<T>(
+        &mut self,
+        index: u64,
+        time: WallTime,
+        is_short: bool,
+        apply: impl FnOnce(&Store, Entry) -> io::Result<T>,
+    ) -> io::Result<Option<T>> {
+        let Some(values) = &self.values else { return Ok(None) };
+        let epoch = self.database.grant.as_ref().map(|grant| grant.epoch).unwrap_or_default();
+        let apply = || apply(values, Entry { index, time, epoch, has_history: self.has_history() });
+        // The heartbeats of the log share this thread, and must go on during long work.
         let has_threads =
             || Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
         let outcome =
             if (!is_short || values.is_compacting()) && has_threads() { block_in_place(apply) } else { apply() }?;
         self.values_position = (index, values.usage().revision);
-        Ok(outcome)
+        Ok(Some(outcome))
     }
 
     /// Stages a piece of a backup's values. The order is checked here, since the file of values may be ahead during a
@@ -254,6 +274,14 @@ impl Machine for StateMachine {
                     records::values_to_pb(&self.apply_values(index, wall, Command::Change(&change))?)
                 }
                 Err(error) => unknown(error.into()),
+            },
+            Some(Kind::Etcd(entry)) => match wire::etcd::change(&entry) {
+                Some(kind) => {
+                    let keys =
+                        etcd::Change { kind, writer, is_restricted: entry.restricted, is_disk_full: entry.disk_full };
+                    self.apply_etcd(index, wall, &keys, change.len())?
+                }
+                None => unknown(records::RecordError::Kind),
             },
             _ => self.apply_change(message).map_or_else(unknown, records::applied_to_pb),
         })

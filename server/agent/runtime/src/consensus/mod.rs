@@ -321,7 +321,7 @@ impl ConsensusHandle {
 /// Opens the values. Refuses values without the database of their cluster, because another cluster would erase them.
 fn open_values(files: &Files, was_member: bool, cache_bytes: usize) -> Result<Store, OpenError> {
     let values = Store::open(files.clone(), cache_bytes).map_err(|error| values_error(files, error))?;
-    if values.usage().count == 0 {
+    if values.usage().total_count() == 0 {
         return Ok(values);
     }
     let owners = values.clusters().map_err(|error| values_error(files, error))?;

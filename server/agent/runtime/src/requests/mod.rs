@@ -62,7 +62,7 @@ pub enum Response {
 /// The result of one attempt.
 pub type Reply = Result<Response, RequestError>;
 
-/// A kind of request, with the type of its response. Every request is safe to repeat.
+/// A kind of request, with the type of its response.
 pub trait TypedRequest: Clone + Send + Sync {
     /// The response.
     type Response: Send;
@@ -79,6 +79,11 @@ pub trait TypedRequest: Clone + Send + Sync {
     /// Returns whether the request makes a change that its caller asked for.
     fn is_change(&self) -> bool {
         false
+    }
+
+    /// Returns whether the request is safe to repeat after an unknown outcome.
+    fn is_idempotent(&self) -> bool {
+        true
     }
 
     /// Returns whether a response says that the change was made.

@@ -6,7 +6,7 @@ use quorate_core::{
     types::{Path, Token},
     values::{ChangesSince, LeaseTimes, Outcome, Page, Query, RevisionUnavailable, ValuesChange},
 };
-use quorate_proto::store::v1::{Author, DiskSpace, LeaseQuery};
+use quorate_proto::store::v1::{Author, DiskSpace, EtcdAnswer, EtcdRequest, LeaseQuery, etcd_request};
 
 use super::{Obstacle, Request, RequestError, Response, TypedRequest, unexpected};
 
@@ -25,6 +25,8 @@ pub enum ValuesRequest {
     HasSpace(HasSpace),
     /// Asks where the log ends.
     LogEnd(LogEnd),
+    /// Reads or changes the keys of etcd's clients.
+    Etcd(EtcdRequest),
 }
 
 /// The response to the request of the same name.
@@ -42,6 +44,8 @@ pub enum ValuesResponse {
     HasSpace(DiskSpace),
     /// The term and the index of the last entry.
     LogEnd((u64, u64)),
+    /// The answer about keys.
+    Etcd(EtcdAnswer),
 }
 
 /// A change, and the names that must be held for it.
@@ -83,6 +87,36 @@ impl TypedRequest for Change {
 
     fn is_change(&self) -> bool {
         true
+    }
+}
+
+impl TypedRequest for EtcdRequest {
+    type Response = EtcdAnswer;
+
+    fn wrap(self, author: Option<Author>) -> Request {
+        Request::Values(Box::new(ValuesRequest::Etcd(self)), author)
+    }
+
+    fn response(response: Response) -> Result<EtcdAnswer, RequestError> {
+        if let Response::Values(ValuesResponse::Etcd(answer)) = response { Ok(answer) } else { Err(unexpected()) }
+    }
+
+    fn is_change(&self) -> bool {
+        matches!(self.kind, Some(etcd_request::Kind::Change(_)))
+    }
+
+    fn is_idempotent(&self) -> bool {
+        !self.is_change()
+    }
+
+    fn was_applied(answer: &EtcdAnswer) -> bool {
+        answer.error == 0
+    }
+
+    /// A read or a deletion has no limit on its keys, and so may take long.
+    fn time_limit(&self) -> Duration {
+        let may_be_long = matches!(self.kind, Some(etcd_request::Kind::Read(_) | etcd_request::Kind::Change(_)));
+        Duration::from_secs(if may_be_long { 30 } else { 3 })
     }
 }
 

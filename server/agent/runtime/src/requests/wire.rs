@@ -130,6 +130,7 @@ fn encode_values_request(request: ValuesRequest, author: Option<pb::Author>) -> 
         ValuesRequest::Lease(query) => (Kind::Lease(query), Vec::new()),
         ValuesRequest::HasSpace(HasSpace) => (Kind::HasSpace(true), Vec::new()),
         ValuesRequest::LogEnd(LogEnd) => (Kind::LogEnd(true), Vec::new()),
+        ValuesRequest::Etcd(request) => (Kind::Etcd(request), Vec::new()),
     };
     let held =
         held.into_iter().map(|(path, token)| pb::HeldName { path: path.to_string(), token: Some(token_to_pb(token)) });
@@ -150,6 +151,7 @@ fn decode_values_request(kind: values_request::Kind, held: Vec<pb::HeldName>) ->
         Kind::Lease(query) => ValuesRequest::Lease(query),
         Kind::HasSpace(_) => ValuesRequest::HasSpace(HasSpace),
         Kind::LogEnd(_) => ValuesRequest::LogEnd(LogEnd),
+        Kind::Etcd(request) => ValuesRequest::Etcd(request),
     })
 }
 
@@ -172,6 +174,7 @@ fn encode_values_response(response: ValuesResponse) -> pb::ValuesAnswer {
         }
         ValuesResponse::HasSpace(space) => (0, Kind::HasSpace(space.into())),
         ValuesResponse::LogEnd((term, index)) => (0, Kind::LogEnd(pb::LogPosition { term, index })),
+        ValuesResponse::Etcd(answer) => (0, Kind::Etcd(answer)),
     };
     pb::ValuesAnswer { revision, kind: Some(kind) }
 }
@@ -194,6 +197,7 @@ fn decode_values_response(pb::ValuesAnswer { revision, kind }: pb::ValuesAnswer)
         }
         Kind::HasSpace(space) => ValuesResponse::HasSpace(space.try_into().unwrap_or_default()),
         Kind::LogEnd(pb::LogPosition { term, index }) => ValuesResponse::LogEnd((term, index)),
+        Kind::Etcd(answer) => ValuesResponse::Etcd(answer),
     })
 }
 

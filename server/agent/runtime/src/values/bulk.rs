@@ -24,7 +24,7 @@ impl quorate_consensus::Bulk for Bulk {
     }
 
     fn bytes(&self) -> u64 {
-        self.0.usage().bytes
+        self.0.usage().bytes + self.0.usage().etcd.bytes
     }
 
     fn admit_backlog(&self, bytes: u64) -> io::Result<()> {

@@ -20,14 +20,16 @@ use quorate_values::Store;
 use tokio::{sync::watch, time::sleep};
 
 use super::{
-    changes_after, read_blocking,
+    changes_after,
+    etcd::Payloads,
+    read_blocking,
     space::DiskBudget,
     write_queue::{QueueGuard, WriteQueue},
 };
 use crate::requests::{Obstacle, Reply, RequestError, Response, ValuesRequest, ValuesResponse, log_error, unexpected};
 
 /// Timeout of a request that waits for changes.
-const POLL_TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time between two attempts to learn the outcome of a fenced write.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Size up to which a change takes no more of the log than a deletion.
@@ -43,6 +45,7 @@ pub struct LocalValues<M: Machine> {
     write_queue: WriteQueue,
     space: DiskBudget,
     rules: watch::Receiver<Rules>,
+    pub(super) payloads: Payloads,
     /// The zero of the clock for leases.
     pub(super) start: tokio::time::Instant,
 }
@@ -51,8 +54,16 @@ impl<M: Machine> LocalValues<M> {
     /// Serves the values in this store.
     #[must_use]
     pub fn new(consensus: &Consensus<M>, store: Store, rules: watch::Receiver<Rules>) -> Self {
-        let (write_queue, space) = Default::default();
-        Self { consensus: consensus.downgrade(), store, write_queue, space, rules, start: tokio::time::Instant::now() }
+        let (write_queue, space, payloads) = Default::default();
+        Self {
+            consensus: consensus.downgrade(),
+            store,
+            write_queue,
+            space,
+            rules,
+            payloads,
+            start: tokio::time::Instant::now(),
+        }
     }
 
     /// Returns the values as this node has them.
@@ -120,6 +131,7 @@ impl<M: Machine> LocalValues<M> {
                 changes_after(&self.store, after.0, POLL_TIMEOUT).await.map_err(read_error)?,
             ),
             ValuesRequest::Lease(query) => ValuesResponse::Lease(self.lease(query, account.unwrap_or_default()).await?),
+            ValuesRequest::Etcd(request) => ValuesResponse::Etcd(Box::pin(self.serve_etcd(request, author)).await?),
             ValuesRequest::LogEnd(_) => ValuesResponse::LogEnd(self.consensus()?.log_end().unwrap_or_default()),
             ValuesRequest::HasSpace(_) => ValuesResponse::HasSpace(self.space.state(&self.store).await),
         }))
@@ -161,7 +173,7 @@ impl<M: Machine> LocalValues<M> {
             read_blocking(&self.store, Store::release_reserve_if_full).await;
         }
         let usage = self.store.usage();
-        if self.rules.borrow().features.contains(Features::VALUE_HISTORY) {
+        if self.uses(Features::VALUE_HISTORY) {
             return Ok((is_of_caller && usage.requests >= MAX_REQUESTS).then_some(Outcome::Limit(Limit::Requests)));
         }
         // Voters of release 0.3.0 would ignore all that follows in a log entry.
@@ -201,6 +213,10 @@ impl<M: Machine> LocalValues<M> {
         self.rules.borrow().least_epoch
     }
 
+    pub(super) fn uses(&self, features: Features) -> bool {
+        self.rules.borrow().features.contains(features)
+    }
+
     /// Returns a clock for this term. It must be read under the lock of the store, so that its times are in order.
     pub(super) fn leadership(&self) -> Result<impl FnOnce() -> Leadership + Send + use<M>, RequestError> {
         let (term, start) = (self.consensus()?.leader_term().ok_or(NOT_LEADER)?, self.start);
@@ -223,18 +239,32 @@ impl<M: Machine> LocalValues<M> {
     }
 
     pub(super) async fn propose(&self, kind: Kind, author: Option<pb::Author>) -> Result<Outcome, RequestError> {
+        let applied::Kind::Values(outcome) = self.append(kind, author, None).await? else { return Err(unexpected()) };
+        wire::values::outcome(outcome).map_err(|_| unexpected())
+    }
+
+    /// Appends an entry to the log, and returns its result. Without a time limit, that of the log applies.
+    pub(super) async fn append(
+        &self,
+        kind: Kind,
+        author: Option<pb::Author>,
+        limit: Option<Duration>,
+    ) -> Result<applied::Kind, RequestError> {
         let entry = pb::Change { unix_millis: wall().0, author, kind: Some(kind) }.encode_to_vec();
-        let result = self.consensus()?.propose(entry).await.map_err(log_error)?;
+        let result = match limit {
+            Some(limit) => self.consensus()?.propose_within(entry, limit).await,
+            None => self.consensus()?.propose(entry).await,
+        };
+        let result = result.map_err(log_error)?;
         match pb::Applied::decode(result.as_slice()).ok().and_then(|applied| applied.kind) {
-            Some(applied::Kind::Values(outcome)) => wire::values::outcome(outcome).map_err(|_| unexpected()),
             Some(applied::Kind::Outdated(revision)) => Err(RequestError::Refused(revision)),
-            _ => Err(unexpected()),
+            applied => applied.ok_or_else(unexpected),
         }
     }
 }
 
 /// Converts a read error. A node whose store fails reports that and stops leading, so a retry reaches another node.
-fn read_error(error: io::Error) -> RequestError {
+pub(super) fn read_error(error: io::Error) -> RequestError {
     tracing::debug!("the values cannot be read: {error}");
     RequestError::NotDone(Obstacle::Busy)
 }

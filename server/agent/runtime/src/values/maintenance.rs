@@ -91,7 +91,7 @@ impl<M: Machine> LocalValues<M> {
     async fn clean_up(&self) -> Result<Option<Instant>, RequestError> {
         loop {
             let (leadership, is_full) = (self.leadership()?, !self.take_space(0).await);
-            if self.store().usage().leases > 0 {
+            if self.store().usage().total_leases() > 0 {
                 self.confirm_leadership().await?;
             }
             match self.with_machine(move |machine, tables| machine.poll(tables, leadership(), is_full)).await? {

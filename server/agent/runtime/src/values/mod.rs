@@ -7,6 +7,7 @@
 //! ```
 
 mod bulk;
+mod etcd;
 mod local;
 mod maintenance;
 mod reader;

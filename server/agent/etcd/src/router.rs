@@ -1,0 +1,133 @@
+//! Routes the requests of the port: gRPC to the services, and all others to the gateway.
+
+use std::{convert::Infallible, sync::LazyLock};
+
+use futures_util::FutureExt;
+use hyper::{Request, Response, Version, header::CONTENT_TYPE};
+use prost_reflect::{DescriptorPool, MethodDescriptor};
+use quorate_agent_api::{ApiService, DeadlineLayer, RequestLimitLayer};
+use quorate_agent_transport::SocketInfo;
+use quorate_proto::etcd::{
+    FILE_DESCRIPTOR_SET,
+    etcdserverpb::{
+        auth_server::AuthServer, cluster_server::ClusterServer, kv_server::KvServer, lease_server::LeaseServer,
+        maintenance_server::MaintenanceServer,
+    },
+    v3electionpb::election_server::ElectionServer,
+    v3lockpb::lock_server::LockServer,
+};
+use tonic::{Code, Status, body::Body, service::Routes};
+use tower::{ServiceBuilder, ServiceExt, service_fn, util::BoxCloneSyncService};
+
+use crate::{Server, budget::ShareSlot, gateway::Gateway, watch::framing};
+
+/// Maximum size of a message in bytes, as in etcd: the largest write, and room for the rest of a transaction.
+const MAX_MESSAGE_BYTES: usize = 2 * 1024 * 1024;
+
+/// Our way to do what a method of etcd does, by the start of its path in gRPC and in the gateway.
+const ALTERNATIVES: [(&str, &str, &str); 7] = [
+    ("/etcdserverpb.KV/RangeStream", "/v3/kv/rangestream", "use Range with a limit"),
+    (
+        "/etcdserverpb.Cluster/",
+        "/v3/cluster/",
+        "agents join by themselves; see `quorate members` and `quorate evict NODE`",
+    ),
+    ("/etcdserverpb.Auth/", "/v3/auth/", "use `quorate access`, and an access key as the password"),
+    ("/etcdserverpb.Maintenance/Snapshot", "/v3/maintenance/snapshot", "use `quorate backup FILE`"),
+    (
+        "/etcdserverpb.Maintenance/Defragment",
+        "/v3/maintenance/defragment",
+        "agents free unused space by themselves; see `quorate status`",
+    ),
+    ("/etcdserverpb.Maintenance/Downgrade", "/v3/maintenance/downgrade", "see `quorate upgrade`"),
+    (
+        "/etcdserverpb.Maintenance/",
+        "/v3/maintenance/",
+        "agents check their data and choose their leader; see `quorate quorum`",
+    ),
+];
+
+static SCHEMA: LazyLock<DescriptorPool> =
+    LazyLock::new(|| DescriptorPool::decode(FILE_DESCRIPTOR_SET).unwrap_or_default());
+
+/// Returns the served method with this gRPC path.
+pub fn method(path: &str) -> Option<MethodDescriptor> {
+    let (service, name) = path.strip_prefix('/')?.split_once('/')?;
+    SCHEMA.get_service_by_name(service)?.methods().find(|method| method.name() == name)
+}
+
+/// Returns the error for a path of gRPC or of the gateway that is not served; none if etcd has no such path either.
+pub fn unimplemented(path: &str) -> Option<Status> {
+    let (.., alternative) =
+        ALTERNATIVES.iter().find(|(grpc, json, _)| path.starts_with(grpc) || path.starts_with(json))?;
+    Some(Status::unimplemented(format!("Quorate does not serve this method of etcd: {alternative}")))
+}
+
+pub fn new(server: Server, request_limit: RequestLimitLayer) -> ApiService {
+    let routes = Routes::new(KvServer::new(server.clone()))
+        .add_service(LeaseServer::new(server.clone()))
+        .add_service(ClusterServer::new(server.clone()))
+        .add_service(MaintenanceServer::new(server.clone()))
+        .add_service(AuthServer::new(server.clone()))
+        .add_service(LockServer::new(server.clone()))
+        .add_service(ElectionServer::new(server.clone()));
+    let (routes, watches) = (routes.prepare(), server.clone());
+    let routes = service_fn(move |request: Request<Body>| match request.uri().path() {
+        "/etcdserverpb.Watch/Watch" => framing::serve(watches.clone(), request).map(Ok).left_future(),
+        _ => routes.clone().oneshot(request).right_future(),
+    });
+    let limit = request_limit.with_message_limit(MAX_MESSAGE_BYTES, too_large);
+    let services = ServiceBuilder::new().layer(limit).layer(DeadlineLayer).service(routes);
+    let metrics = server.context.metrics().clone();
+    let grpc = BoxCloneSyncService::new(service_fn(move |request: Request<Body>| {
+        let (services, metrics, method) = (services.clone(), metrics.clone(), method(request.uri().path()));
+        async move {
+            let Some(method) = method else {
+                let other =
+                    || Status::unimplemented("this port serves etcd's protocol; Quorate's own API has another port");
+                return Ok::<_, Infallible>(unimplemented(request.uri().path()).unwrap_or_else(other).into_http());
+            };
+            let response = services.oneshot(request).await?;
+            let code =
+                response.headers().get(Status::GRPC_STATUS).map_or(Code::Ok, |code| Code::from_bytes(code.as_bytes()));
+            metrics.count_etcd_request(method.name(), code == Code::Ok);
+            Ok(response)
+        }
+    }));
+    let has_memory_limit = server.budget.is_some();
+    let gateway = Gateway { context: server.context, grpc, request_limit };
+    BoxCloneSyncService::new(service_fn(move |request: Request<Body>| {
+        route(gateway.clone(), request, has_memory_limit)
+    }))
+}
+
+async fn route(
+    gateway: Gateway,
+    mut request: Request<Body>,
+    has_memory_limit: bool,
+) -> Result<Response<Body>, Infallible> {
+    // Any web page could send JSON here. Browsers name the page in each such request, and no client of etcd does.
+    if request.headers().contains_key(hyper::header::ORIGIN) {
+        return Ok(crate::gateway::error_response(
+            &Status::permission_denied("web pages must not call this port"),
+            false,
+        ));
+    }
+    request
+        .extensions()
+        .get::<SocketInfo>()
+        .iter()
+        .filter(|socket| !socket.is_spare)
+        .for_each(|socket| socket.admission.admit());
+    let is_grpc =
+        request.headers().get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"));
+    let slot = ShareSlot::default();
+    request.extensions_mut().insert(slot.clone());
+    let is_grpc = is_grpc && request.version() == Version::HTTP_2;
+    let response = if is_grpc { gateway.grpc.oneshot(request).await? } else { gateway.respond(request).await };
+    Ok(if has_memory_limit { response.map(|body| slot.keep_with(body)) } else { response })
+}
+
+fn too_large(bytes: usize) -> Status {
+    Status::resource_exhausted(format!("grpc: received message larger than max ({bytes} vs. {MAX_MESSAGE_BYTES})"))
+}
