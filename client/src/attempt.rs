@@ -10,6 +10,7 @@ use quorate_proto::v1::admin_service_client::AdminServiceClient;
 use quorate_proto::v1::admission_service_client::AdmissionServiceClient;
 use quorate_proto::v1::barrier_service_client::BarrierServiceClient;
 use quorate_proto::v1::election_service_client::ElectionServiceClient;
+use quorate_proto::v1::etcd_service_client::EtcdServiceClient;
 use quorate_proto::v1::event_service_client::EventServiceClient;
 use quorate_proto::v1::fencing_service_client::FencingServiceClient;
 use quorate_proto::v1::hierarchy_service_client::HierarchyServiceClient;
@@ -132,6 +133,9 @@ stubs! {
     /// Returns the stub of `RoleService`.
     #[must_use]
     roles: RoleServiceClient;
+    /// Returns the stub of `EtcdService`.
+    #[must_use]
+    etcd: EtcdServiceClient;
     /// The stub of the barrier service.
     barriers: BarrierServiceClient;
     /// The stub of the election service.

@@ -5,6 +5,7 @@ mod admission;
 mod backup;
 mod cluster;
 mod coordination;
+pub mod etcd;
 mod events;
 mod examples;
 mod fencing;

@@ -9,6 +9,7 @@ mod barrier;
 mod certificate;
 mod completions;
 mod elect;
+mod etcd;
 mod event_filter;
 mod events;
 mod explain;

@@ -26,6 +26,12 @@ pub enum Failure {
         /// The failure of the next step.
         error: Error,
     },
+    /// A call to the source of a copy failed.
+    #[error("etcd cannot be read, so nothing was changed: {}", .0.to_string().replace("; the change may have been made", ""))]
+    Etcd(Error),
+    /// The source of a copy exceeds a limit.
+    #[error("{0}; nothing was changed")]
+    DoesNotFit(String),
     /// A backup that an agent sent does not pass its check.
     #[error("the agent sent an unusable backup: {0}")]
     BadBackup(quorate_backup::Error),
@@ -179,10 +185,12 @@ impl Failure {
     /// Returns the exit code, as `quorate --help` lists it.
     fn exit_code(&self) -> u8 {
         match self {
-            Self::Call(error) | Self::PlanOutdated(error) | Self::Partial { error, .. } => call_exit_code(error),
+            Self::Call(error) | Self::PlanOutdated(error) | Self::Partial { error, .. } | Self::Etcd(error) => {
+                call_exit_code(error)
+            }
             Self::Usage(_) => 2,
             Self::NotFound(_) => 4,
-            Self::EndsQuorum(_) | Self::UpgradeBlocked(_) | Self::ImportIncomplete(_) => 5,
+            Self::EndsQuorum(_) | Self::UpgradeBlocked(_) | Self::ImportIncomplete(_) | Self::DoesNotFit(_) => 5,
             Self::LeaveUnconfirmed(_) | Self::NotRecovered(_) => 6,
             Self::NoQuorum => 7,
             Self::NotGranted(_) | Self::NameHeld(_) => 8,

@@ -8,6 +8,7 @@ mod admission;
 mod common;
 mod coordination;
 mod database;
+mod etcd;
 mod event;
 mod fencing;
 mod membership;
@@ -26,6 +27,7 @@ pub use coordination::{
     Barriers, Binding, ClosedBarrier, FreeOutput, GrantOutput, Leader, Lock, NameChange, Names, Sessions,
 };
 pub use database::{BackupFile, ForceOutput, HistoryRecord, RestoreOutput, Settings, VerifiedBackup};
+pub use etcd::{EtcdCopy, EtcdKey, EtcdKeys};
 pub use event::Event;
 pub use fencing::{Fencing, NodeFencing};
 pub use membership::{Agent, Links, Members, MembershipChange, Nodes};

@@ -70,6 +70,16 @@ impl Output {
         if self.is_json() { self.json_line(json) } else { self.text(&text(self.paint)) }
     }
 
+    /// Writes the bytes of a value unchanged, because they may be the content of a file. Only a terminal gets a final line break.
+    pub fn bytes(&mut self, value: &[u8]) -> io::Result<()> {
+        let mut out = io::stdout().lock();
+        out.write_all(value)?;
+        if self.is_terminal() && !value.ends_with(b"\n") {
+            out.write_all(b"\n")?;
+        }
+        out.flush()
+    }
+
     pub fn format(&self) -> Format {
         self.format
     }

@@ -5,6 +5,7 @@ pub mod admission;
 pub mod agent;
 pub mod backup;
 pub mod coordination;
+pub mod etcd;
 pub mod event;
 pub mod fencing;
 pub mod history;

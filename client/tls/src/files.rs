@@ -94,6 +94,9 @@ pub fn certified(pair: &Pair) -> Result<Arc<CertifiedKey>, FileError> {
         rustls::Error::InconsistentKeys(_) => {
             FileError::Mismatch { certificate: pair.certificate.clone(), key: pair.key.clone() }
         }
+        rustls::Error::InvalidCertificate(error) if error.to_string().contains("UnsupportedCertVersion") => {
+            unusable(&pair.certificate, &"it has X.509 version 1: issue it with an extension, such as extendedKeyUsage")
+        }
         rustls::Error::InvalidCertificate(error) => unusable(&pair.certificate, &error),
         error => unusable(&pair.key, &format_args!("{error}; {ALGORITHMS}")),
     })?;

@@ -9,6 +9,7 @@ use clap::{Args, Subcommand, value_parser};
 use quorate::{ReadOptions, ValueRange, v1};
 
 use super::coordination::SessionArgs;
+use super::etcd::{COPY_EXAMPLES, CopyArgs};
 use crate::edits::{changed_at, held_under};
 
 pub const VALUE_EXAMPLES: &str = "\
@@ -90,6 +91,9 @@ pub enum ValueAction {
         /// The state to read.
         #[command(flatten)]
         read: ReadArgs,
+        /// Read the keys of etcd's clients instead of values
+        #[arg(long, conflicts_with = "local")]
+        etcd: bool,
     },
     /// Set a value
     #[command(after_help = PUT_EXAMPLES)]
@@ -106,10 +110,20 @@ pub enum ValueAction {
         /// Print only the paths, one a line
         #[arg(long)]
         paths_only: bool,
+        /// Read the keys of etcd's clients instead of values
+        #[arg(long, conflicts_with = "local")]
+        etcd: bool,
     },
     /// Count the values whose paths begin with a prefix
     #[command(after_help = "Examples:\n  quorate value count jobs/\n  quorate value count log/ --end log/2026")]
-    Count(SelectionArgs),
+    Count {
+        /// The values to count.
+        #[command(flatten)]
+        selection: SelectionArgs,
+        /// Read the keys of etcd's clients instead of values
+        #[arg(long, conflicts_with = "local")]
+        etcd: bool,
+    },
     /// Show the current values, then each change, until Ctrl-C
     #[command(after_help = "Examples:\n  quorate value watch config/\n  quorate value watch config/mode --exact")]
     Watch(WatchArgs),
@@ -125,6 +139,9 @@ pub enum ValueAction {
     /// Set the values of a file that `export` wrote
     #[command(after_help = TRANSFER_EXAMPLES)]
     Import(ImportArgs),
+    /// Copy the keys of a running etcd, for programs that move to the etcd listener
+    #[command(after_help = COPY_EXAMPLES)]
+    CopyEtcd(CopyArgs),
 }
 
 /// Commands for leases.
@@ -158,7 +175,7 @@ pub enum LeaseAction {
 pub struct ReadArgs {
     /// Read the state of this revision, 1 or more [default: the current one]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
-    revision: Option<u64>,
+    pub revision: Option<u64>,
     /// Read the agent's own copy, which may be out of date; works without quorum at a voter
     #[arg(long)]
     local: bool,
@@ -175,10 +192,10 @@ impl ReadArgs {
 pub struct BoundArgs {
     /// Only this path and those after it, in the order of bytes
     #[arg(long, value_name = "PATH", value_parser = NonEmptyStringValueParser::new())]
-    start: Option<String>,
+    pub start: Option<String>,
     /// Only the paths before this one
     #[arg(long, value_name = "PATH", value_parser = NonEmptyStringValueParser::new())]
-    end: Option<String>,
+    pub end: Option<String>,
 }
 
 impl BoundArgs {
@@ -192,9 +209,9 @@ impl BoundArgs {
 pub struct SelectionArgs {
     /// Prefix of the paths; empty for all
     #[arg(default_value = "")]
-    prefix: String,
+    pub prefix: String,
     #[command(flatten)]
-    bounds: BoundArgs,
+    pub bounds: BoundArgs,
     /// The state to read.
     #[command(flatten)]
     pub read: ReadArgs,

@@ -51,6 +51,11 @@ pub async fn run(mut app: App, args: RestoreArgs) -> Result<(), Failure> {
     for service in &response.disabled_services {
         app.out.warn("service_disabled", &text::disabled_warning(service));
     }
+    if response.etcd_lease_count > 0 {
+        let text = "etcd's clients have leases, and the restore takes back their locks and leader keys: stop those clients first, or \
+                    two of them may act as holders";
+        app.out.warn("etcd_leases", text);
+    }
     if !args.dry_run {
         confirm(&history::restore_prompt(&response), args.yes)?;
         response =

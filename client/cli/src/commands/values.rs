@@ -5,6 +5,7 @@ mod lease;
 mod read;
 mod transfer;
 
+use super::etcd;
 use crate::app::App;
 use crate::args::values::ValueAction;
 use crate::failure::Failure;
@@ -12,9 +13,13 @@ use crate::signals::until_interrupted;
 
 pub async fn run(app: App, action: ValueAction) -> Result<(), Failure> {
     match action {
-        ValueAction::Get { path, read } => read::get(app, &path, read.options()).await,
-        ValueAction::List { selection, paths_only } => read::list(app, &selection, paths_only).await,
-        ValueAction::Count(selection) => read::count(app, &selection).await,
+        ValueAction::Get { path, read, etcd: true } => etcd::get(app, &path, &read).await,
+        ValueAction::List { selection, paths_only, etcd: true } => etcd::list(app, &selection, paths_only).await,
+        ValueAction::Count { selection, etcd: true } => etcd::count(app, &selection).await,
+        ValueAction::CopyEtcd(args) => etcd::copy(app, args).await,
+        ValueAction::Get { path, read, .. } => read::get(app, &path, read.options()).await,
+        ValueAction::List { selection, paths_only, .. } => read::list(app, &selection, paths_only).await,
+        ValueAction::Count { selection, .. } => read::count(app, &selection).await,
         ValueAction::Watch(args) => until_interrupted(read::watch(app, args)).await,
         ValueAction::Put(args) => change::put(app, args).await,
         ValueAction::Delete(args) => change::delete(app, args).await,

@@ -1,7 +1,5 @@
 //! `quorate value get`, `list`, `count` and `watch`.
 
-use std::io::{self, Write};
-
 use futures_util::StreamExt;
 use quorate::v1::{self, watch_values_response::Message};
 use quorate::{Error, ReadOptions, ValueWatchOptions};
@@ -14,7 +12,6 @@ use crate::json::{self, ValueChange};
 use crate::text::values as text;
 use crate::watch::with_warnings;
 
-/// Writes the bytes of a value unchanged, because they may be the content of a file.
 pub async fn get(mut app: App, path: &str, options: ReadOptions) -> Result<(), Failure> {
     let value = app.client.value_with(path, options).await?.value;
     let value = value.ok_or_else(|| Failure::NotFound(format!("there is no value '{}'", escape(path))))?;
@@ -22,12 +19,7 @@ pub async fn get(mut app: App, path: &str, options: ReadOptions) -> Result<(), F
         app.out.json(&json::Value::from(&value))?;
         return Ok(());
     }
-    let mut out = io::stdout().lock();
-    out.write_all(&value.value)?;
-    if app.out.is_terminal() && !value.value.ends_with(b"\n") {
-        out.write_all(b"\n")?;
-    }
-    Ok(out.flush()?)
+    Ok(app.out.bytes(&value.value)?)
 }
 
 pub async fn list(mut app: App, args: &SelectionArgs, paths_only: bool) -> Result<(), Failure> {
