@@ -17,19 +17,19 @@ from agents import Agent, free_address
 CONFIGURATION = """
 global: { scrape_interval: 1s, scrape_timeout: 1s, evaluation_interval: 1s }
 rule_files: [rules.yaml]
-scrape_configs: [{ job_name: quorate, static_configs: [{ targets: %s }] }]
 """
+STATIC_JOB = "scrape_configs: [{ job_name: quorate, static_configs: [{ targets: %s }] }]"
 
 
 class Prometheus:
     """A Prometheus that scrapes agents and has alerts fire after two seconds."""
 
-    def __init__(self, folder: Path, agents: list[Agent], rules: str) -> None:
+    def __init__(self, folder: Path, agents: list[Agent], rules: str, jobs: str = "") -> None:
         self.clusters = {agent.http: agent.cluster for agent in agents}
         self.address = free_address()
         folder.mkdir()
         (folder / "rules.yaml").write_text(re.sub(r"(?m)^( *for:).*", r"\1 2s", rules))
-        (folder / "prometheus.yaml").write_text(CONFIGURATION % json.dumps(list(self.clusters)))
+        (folder / "prometheus.yaml").write_text(CONFIGURATION + (jobs or STATIC_JOB % json.dumps(list(self.clusters))))
         command = ["prometheus", f"--config.file={folder}/prometheus.yaml"]
         command += [f"--storage.tsdb.path={folder}/data", f"--web.listen-address={self.address}"]
         with (folder / "log").open("w") as log:

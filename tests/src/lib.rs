@@ -25,6 +25,7 @@ mod cli;
 mod cluster;
 mod database;
 mod disk;
+pub mod etcd;
 pub mod failover;
 mod health;
 pub mod history;

@@ -4,6 +4,7 @@
 
 mod audit;
 mod credentials;
+mod etcd;
 mod identities;
 mod limits;
 mod modes;

@@ -5,6 +5,7 @@
 mod backups;
 mod basics;
 mod damage;
+mod etcd;
 mod history;
 mod leases;
 mod retries;

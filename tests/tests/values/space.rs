@@ -66,7 +66,11 @@ async fn d5_space_of_a_restore_returns_after_its_agent_has_died() {
 }
 
 mod as_root {
-    use quorate_tests::{Cluster, SmallDisk};
+    use quorate_proto::etcd::etcdserverpb::{DeleteRangeRequest, RangeRequest};
+    use quorate_tests::{
+        Cluster, SmallDisk,
+        etcd::{Etcd, under, with_listeners},
+    };
 
     use super::*;
 
@@ -75,6 +79,27 @@ mod as_root {
         let mut plan = plan(size);
         let disk = SmallDisk::attach(&mut plan.specs()[size - 1], capacity);
         (disk, plan.start_with_quorum().await)
+    }
+
+    #[tokio::test]
+    async fn d5_keys_of_etcd_can_be_deleted_on_a_full_disk_and_free_their_space() {
+        let mut plan = with_listeners(plan(1));
+        let _disk = SmallDisk::attach(&mut plan.specs()[0], "140m");
+        let cluster = plan.start_with_quorum().await;
+        let (etcd, value) = (Etcd::at(cluster.agent("n1")), vec![7; MIB]);
+        for number in 0.. {
+            if let Err(refusal) = etcd.put(&format!("/{number}"), &value, 0).await {
+                assert_eq!(refusal.message(), "etcdserver: mvcc: database space exceeded");
+                break;
+            }
+        }
+        assert!(etcd.range(RangeRequest { key: "/1".into(), ..<_>::default() }).await.unwrap().kvs[0].value == value);
+        let RangeRequest { key, range_end, .. } = under("/");
+        let deleted = etcd.kv().delete_range(DeleteRangeRequest { key, range_end, prev_kv: false }).await.unwrap();
+        assert!(deleted.get_ref().deleted >= 38, "{deleted:?}");
+        for number in 0..30 {
+            wait_for("a write", MAX_WAIT, async || etcd.put(&format!("/{number}"), &value, 0).await).await;
+        }
     }
 
     #[tokio::test]

@@ -1,0 +1,249 @@
+//! Tests of the etcd listener in the situations that only Quorate has. `tests/etcd` compares its answers with those of etcd.
+
+use std::time::Duration;
+
+use quorate_proto::etcd::{
+    etcdserverpb::{self as pb, cluster_client::ClusterClient, watch_request::RequestUnion},
+    v3lockpb::{LockRequest, UnlockRequest, lock_client::LockClient},
+};
+use quorate_tests::{
+    Cluster, MAX_WAIT, Plan,
+    etcd::{Etcd, under, with_listeners},
+    services::LONG_TIMEOUTS,
+    wait_for, wait_until,
+    web::http,
+};
+use tonic::Code;
+
+use crate::support::*;
+
+async fn start(size: usize) -> (Cluster, Etcd) {
+    let cluster = with_listeners(plan(size)).start_with_quorum().await;
+    let etcd = Etcd::at(cluster.agent("n1"));
+    (cluster, etcd)
+}
+
+#[tokio::test]
+async fn k3_agent_without_a_copy_serves_large_responses_and_watches() {
+    let mut plan = with_listeners(Plan::new(2).flags(&["--bootstrap-expect=1"]).flags(&LONG_TIMEOUTS));
+    plan.specs()[1].flags.push("--vote=never".into());
+    let cluster = plan.start_with_quorum().await;
+    let etcd = Etcd::at(cluster.agent("n2"));
+    let (mut live, created) = etcd.watch("/", 0).await.unwrap();
+    assert_eq!(created.header.unwrap().revision, 1);
+    for number in 0..12 {
+        etcd.put(&format!("/{number:02}"), &vec![number; MIB], 0).await.unwrap();
+    }
+    let keys = etcd.range(pb::RangeRequest { serializable: true, ..under("/") }).await.unwrap().kvs;
+    assert!(keys.len() == 12 && keys.iter().zip(0..).all(|(key, number)| key.value == vec![number; MIB]));
+    assert_eq!(cluster.cli(&["n2"]).stdout(&["value", "count", "--etcd", "/"]).await, "12\n");
+    assert_eq!(cluster.cli(&["n2"]).json(&["value", "list", "--etcd", "--start=/09"]).await["keys"][2]["key"], "/11");
+    assert_eq!(live.revisions(12).await, Vec::from_iter(2..14));
+
+    let pb::RangeRequest { key, range_end, .. } = under("/");
+    let deleted = etcd.kv().delete_range(pb::DeleteRangeRequest { key, range_end, prev_kv: true }).await.unwrap();
+    assert!(deleted.into_inner().prev_kvs == keys);
+    let events = live.next().await.unwrap().events;
+    assert!(events.into_iter().filter_map(|event| event.prev_kv).eq(keys), "one revision arrives whole");
+    live.send(RequestUnion::ProgressRequest(pb::WatchProgressRequest {}));
+    assert_eq!(live.next().await.unwrap().header.unwrap().revision, 14);
+    assert!(cluster.agent("n2").client().backup().await.is_err(), "this backup would lack the keys");
+}
+
+#[tokio::test]
+async fn k2_history_and_leases_survive_a_restart_of_all_and_reach_a_new_voter() {
+    let (mut cluster, etcd) = start(3).await;
+    let lease = etcd.grant(3600).await.unwrap();
+    for value in [b"1", b"2", b"3"] {
+        etcd.put("/a", value, lease).await.unwrap();
+    }
+    etcd.kv().compact(pb::CompactionRequest { revision: 3, physical: false }).await.unwrap();
+    let keys = etcd.all().await;
+    restart_all(&mut cluster).await;
+    cluster.agent_mut("n3").sigkill();
+    std::fs::remove_dir_all(&cluster.agent("n3").spec().data).unwrap();
+    cluster.agent_mut("n3").restart();
+    let has_copy = async || http_text(&cluster, "n3", "/metrics").await.contains("\nquorate_etcd_revision 4\n");
+    cluster.quorum_all().await;
+    wait_until("the keys at n3", has_copy).await;
+
+    let etcd = Etcd::at(cluster.agent("n3"));
+    assert_eq!(etcd.all().await, keys);
+    assert_eq!(etcd.watch("/", 3).await.unwrap().0.revisions(2).await, [3, 4]);
+    assert_eq!(etcd.watch("/", 2).await.unwrap().0.next().await.unwrap().compact_revision, 3);
+    etcd.leases().lease_revoke(pb::LeaseRevokeRequest { id: lease }).await.unwrap();
+    assert_eq!(etcd.all().await, []);
+}
+
+async fn http_text(cluster: &Cluster, node: &str, path: &str) -> String {
+    http(cluster.agent(node).http(), &format!("GET {path}"), &[]).await
+}
+
+#[tokio::test]
+async fn d3_d4_restore_brings_the_keys_back_and_ends_watches() {
+    let (mut cluster, etcd) = start(1).await;
+    let (client, uid) = (client(&cluster), cluster.quorum("n1").await.cluster_uid);
+    etcd.put("/a", &vec![1; MIB], etcd.grant(3600).await.unwrap()).await.unwrap();
+    let (keys, backup) = (etcd.all().await, client.backup().await.unwrap());
+    assert_eq!(quorate_backup::verify(backup.as_slice()).unwrap().value_count, Some(1));
+    etcd.put("/b", b"", 0).await.unwrap();
+    let (mut watch, _) = etcd.watch("/", 0).await.unwrap();
+    assert_eq!(client.restore(&backup, None, false).await.unwrap().etcd_lease_count, 1);
+    assert!(watch.next().await.unwrap().compact_revision > 4 && etcd.all().await == keys);
+
+    let lost = etcd.put("/b", b"", 0).await.unwrap();
+    wipe_and_restart_all(&mut cluster).await;
+    client.restore(&backup, Some(&uid), false).await.unwrap();
+    assert!(etcd.all().await == keys && etcd.put("/b", b"", keys[0].lease).await.unwrap() > lost);
+}
+
+#[tokio::test]
+async fn c3_k4_agent_without_quorum_ends_streams_and_refuses_writes() {
+    let (mut cluster, etcd) = start(3).await;
+    etcd.put("/a", b"1", 0).await.unwrap();
+    let (mut plain, _) = etcd.watch("/", 2).await.unwrap();
+    let (mut strict, _) = etcd.clone().with("hasleader", "true").watch("/", 0).await.unwrap();
+    assert_eq!(plain.revisions(1).await, [2]);
+    let mut stub = LockClient::new(etcd.channel.clone());
+    let request = async || LockRequest { name: "lock".into(), lease: etcd.grant(3600).await.unwrap() };
+    stub.lock(request().await).await.unwrap();
+    let second = request().await;
+    let waiter = tokio::spawn(async move { stub.lock(second).await });
+    let has_waiters = async |count| etcd.range(under("lock/")).await.is_ok_and(|queue| queue.count == count);
+    wait_until("a waiter", async || has_waiters(2).await).await;
+    cluster.kill(&["n2", "n3"]);
+    assert_eq!(waiter.await.unwrap().unwrap_err().message(), "etcdserver: request timed out");
+    assert_eq!(strict.next().await.unwrap_err().message(), "etcdserver: no leader");
+    assert_eq!(plain.next().await.unwrap_err().message(), "etcdserver: unhealthy cluster");
+    assert_eq!(etcd.put("/a", b"2", 0).await.unwrap_err().message(), "etcdserver: no leader");
+    assert!(http(&etcd.address, "GET /health", &[]).await.contains(r#""health":"false""#));
+    assert!(http(&etcd.address, "GET /health?serializable=true", &[]).await.contains("200 OK"));
+    let members = ClusterClient::new(etcd.channel.clone()).member_list(pb::MemberListRequest::default()).await.unwrap();
+    assert_eq!(members.into_inner().members.len(), 3, "clients must find the others again");
+    cluster.restart(&["n2", "n3"]);
+    assert_eq!(etcd.all().await[0].value, b"1");
+    wait_until("the end of the waiter", async || has_waiters(1).await).await;
+}
+
+#[tokio::test]
+async fn s1_cancelled_wait_leaves_the_queue_unless_a_retry_has_its_place() {
+    let (_cluster, etcd) = start(1).await;
+    let lock = |lease| {
+        let mut stub = LockClient::new(etcd.channel.clone());
+        tokio::spawn(async move { stub.lock(LockRequest { name: "/l".into(), lease }).await.unwrap().into_inner().key })
+    };
+    let wait_for_versions = async |expected: &[i64]| {
+        let are_expected = async || {
+            let mut keys = etcd.all().await;
+            keys.sort_by_key(|key| key.create_revision);
+            keys.iter().map(|key| key.version).eq(expected.iter().copied())
+        };
+        wait_until(format!("keys with the versions {expected:?}"), are_expected).await;
+    };
+    let key = lock(0).await.unwrap();
+    let lease = etcd.grant(3600).await.unwrap();
+    let first = lock(lease);
+    wait_for_versions(&[1, 1]).await;
+    let retry = lock(lease);
+    wait_for_versions(&[1, 2]).await;
+    let other = lock(0);
+    wait_for_versions(&[1, 2, 1]).await;
+    first.abort();
+    other.abort();
+    wait_for_versions(&[1, 2]).await;
+    assert!(!retry.is_finished());
+    // These calls end at any moment, also while their keys are written.
+    for step in 0..30 {
+        let early = lock(0);
+        tokio::time::sleep(Duration::from_micros(300 * step)).await;
+        early.abort();
+    }
+    wait_for_versions(&[1, 2]).await;
+    LockClient::new(etcd.channel.clone()).unlock(UnlockRequest { key }).await.unwrap();
+    assert_eq!(tokio::time::timeout(MAX_WAIT, retry).await.unwrap().unwrap(), format!("/l/{lease:x}").as_bytes());
+}
+
+#[tokio::test]
+async fn gateway_refuses_bad_input_and_web_pages() {
+    let (_cluster, etcd) = start(1).await;
+    for (path, headers, body, expected) in [
+        ("/v3/kv/put", "", r#"{"key": "L2E=", "value": "MQ", "unknown": 1}"#, r#""revision":"2""#),
+        ("/v3/kv/put", "", r#"{"key": "L2E=", "value": "Mg=="}"#, r#""revision":"3""#),
+        ("/v3beta/kv/compaction", "", r#"{"revision": 3}"#, "200 OK"),
+        ("/v3/watch", "", r#"{"create_request": {"key": "L2E=", "start_revision": 2}}"#, r#""compact_revision":"3""#),
+        ("/v3/lease/keepalive", "", "{\"ID\": 5}\n{\"ID\": \"6\"}", r#""ID":"6""#),
+        ("/v3/kv/put", "origin: http://127.0.0.1\r\n", r#"{"key": "L2E="}"#, "403 Forbidden"),
+        ("/v3/kv/put", "", r#"{"key": "/a b"}"#, "must be in base64"),
+        ("/v3/kv/put", "", r#"{"key": "L2E="} {}"#, "400 Bad Request"),
+        ("/v3/watch", "", r#"{"create_request": "#, "400 Bad Request"),
+        ("/v3/maintenance/snapshot", "", "", "use `quorate backup FILE`"),
+        ("/v2/keys/a", "", "", "only version 3"),
+    ] {
+        let response = etcd.post(path, headers, body).await;
+        assert!(response.contains(expected), "{path} {body}: {response}");
+    }
+    assert_eq!(etcd.all().await[0].value, b"2");
+    let too_large = etcd.put("/a", &vec![0; 3 * MIB / 2], 0).await.unwrap_err();
+    assert_eq!((too_large.code(), too_large.message()), (Code::InvalidArgument, "etcdserver: request is too large"));
+}
+
+#[tokio::test]
+async fn copy_keeps_revisions_and_leases_and_replaces_only_when_asked() {
+    let ((_old, source), (cluster, target)) = tokio::join!(start(1), start(1));
+    let (lease, unused) = (source.grant(800).await.unwrap(), source.grant(3600).await.unwrap());
+    for number in 0..150 {
+        let value = vec![number; if number % 50 == 0 { MIB } else { 10 }];
+        source.put(&format!("/{}/{number}", number % 2), &value, if number < 3 { lease } else { 0 }).await.unwrap();
+    }
+    let last = source.put("/0/0", b"again", lease).await.unwrap();
+    let (cli, keys, from) = (cluster.cli(&["n1"]), source.all().await, format!("--from={}", source.address));
+    let copy = async |flags: &[&str]| cli.run(&[&["value", "copy-etcd", &from], flags].concat()).await;
+    assert_eq!(
+        copy(&["--dry-run"]).await.stdout,
+        "150 keys and 2 leases of revision 152 can be copied; nothing was changed\n"
+    );
+    assert_eq!(copy(&["--prefix=/1/"]).await.stdout, "75 keys and 1 lease of revision 152 copied\n");
+    copy(&[]).await.assert_exit(5, "use --replace");
+    copy(&["--replace"]).await.assert_exit(2, "add --yes");
+    let unreachable = ["value", "copy-etcd", "--replace", "--yes", "--from", cluster.agent("n1").api()];
+    assert!(cli.run(&unreachable).await.stderr.contains("nothing was changed"));
+    copy(&["--replace", "--yes", "--prefix=/typo/"]).await.assert_exit(4, "nothing was changed");
+    assert_eq!(target.all().await.len(), 75);
+
+    copy(&["--replace", "--yes"]).await.assert_exit(0, "");
+    assert!(target.all().await == keys && target.put("/new", b"", unused).await.unwrap() > last);
+    assert_eq!(cli.stdout(&["value", "get", "--etcd", "/0/0"]).await, "again");
+    cli.run(&["value", "get", "/0/0/x", "--etcd"]).await.assert_exit(4, "there is no key");
+}
+
+#[tokio::test]
+async fn prometheus_discovers_members_and_names_only_from_current_data() {
+    let mut cluster = plan(3).flags(&["--label=rack.id=7"]).start_with_quorum().await;
+    let session =
+        client(&cluster).open_session(quorate::SessionOptions::new().ttl(Duration::from_secs(600))).await.unwrap();
+    for (path, value) in [("api/1", "10.0.0.1:80"), ("api/2", "no address"), ("db/1", "10.0.0.2:5432")] {
+        session.bind(path, value).await.unwrap();
+    }
+    let list = async |cluster: &Cluster, path: &str, count: usize| {
+        let read = async || {
+            let text = http_text(cluster, "n1", path).await;
+            let groups = text
+                .split_once("\r\n\r\n")
+                .and_then(|(_, body)| serde_json::from_str::<Vec<serde_json::Value>>(body).ok());
+            groups.filter(|groups| groups.len() == count).ok_or(text)
+        };
+        wait_for(path, MAX_WAIT, read).await
+    };
+    let names = list(&cluster, "/discovery/names?prefix=api%2F", 1).await;
+    assert!(names[0]["targets"][0] == "10.0.0.1:80" && names[0]["labels"]["__meta_quorate_name"] == "api/1");
+    assert!(http_text(&cluster, "n1", "/discovery/names?prefx=a").await.contains("400 Bad Request"));
+    cluster.kill_and_agree("n3").await;
+    let members = list(&cluster, "/discovery/members", 3).await;
+    assert!(
+        members[2]["targets"][0] == cluster.agent("n3").http()
+            && members[2]["labels"]["__meta_quorate_label_rack_id"] == "7"
+    );
+    cluster.kill(&["n2"]);
+    wait_until("a refusal", async || http_text(&cluster, "n1", "/discovery/members").await.contains("503 Service"))
+        .await;
+}
