@@ -5,6 +5,7 @@ TARGET := $(abspath $(or $(CARGO_TARGET_DIR),target))
 BIN := $(TARGET)/programs
 MUSL := $(shell uname -m)-unknown-linux-musl
 SDKS := java python typescript go
+JUDGES := comparison robustness kubernetes-storage
 BUF := proto/tools/node_modules/.bin/buf
 VENV := $(abspath sdk-bindings/python/.venv)
 RELEASE := server/packaging/release
@@ -38,8 +39,8 @@ MAKEFLAGS += --always-make --no-builtin-rules
 sources: programs clippy rustdoc bare-core doc-tests format version mutant-patches fuzz-lock licences shell workflows api stubs \
   protoc scripts histories-model $(SDKS:%=sdk-%) $(SDKS:%=released-api-%) package-java
 rust: tests simulation
-clusters: pages machines $(SDKS:%=package-%) $(SDKS:%=released-%) conformance-rust $(SDKS:%=conformance-%) browser stored interface
-slow: slow-tests slow-machines histories upgrade benchmarks monitoring earlier-releases install packages dependencies seeds mutants fuzz
+clusters: pages machines etcd-programs kubernetes $(SDKS:%=package-%) $(SDKS:%=released-%) conformance-rust $(SDKS:%=conformance-%) browser stored interface
+slow: slow-tests slow-machines histories etcd-lint $(JUDGES:%=etcd-%) upgrade benchmarks monitoring earlier-releases install packages dependencies seeds mutants fuzz
 released: $(SDKS:%=released-%) stored interface
 tools: buf venv node-modules
 
@@ -59,7 +60,7 @@ endif
 
 # Dozens of agents run beside the SDKs' programs, and must not have a higher priority than those.
 package-% conformance-% released-%: export QUORATE_PRIORITY := off
-conformance pages machines browser stored interface monitoring: export QUORATE_PRIORITY := off
+conformance pages machines browser stored interface monitoring etcd-programs kubernetes: export QUORATE_PRIORITY := off
 
 ## Tools and builds
 
@@ -165,7 +166,9 @@ protoc:
 scripts: venv
 	needs python cargo-deny
 	PATH=$(VENV)/bin:$$PATH
-	ruff check --quiet --config sdk-bindings/python/pyproject.toml --ignore T201 tests/examples/postgres tests/machines tests/monitoring tests/pages $(RELEASE)
+	ruff check --quiet --config sdk-bindings/python/pyproject.toml --ignore T201 tests/etcd/programs{,/check} tests/examples/postgres tests/kubernetes tests/machines tests/monitoring tests/pages $(RELEASE)
+	(cd tests/etcd/programs && mypy --strict check *.py)
+	(cd tests/kubernetes && mypy --strict check *.py)
 	(cd tests/examples/postgres && mypy --strict *.py)
 	(cd tests/machines && mypy --strict *.py)
 	(cd tests/monitoring && mypy --strict check *.py)
@@ -251,12 +254,20 @@ browser: programs build-typescript
 
 pages: programs buf venv
 	needs root node python go curl jq openssl redis
-	wants 'the blocks with these programs' haproxy nginx prometheus protoc ruby systemctl || true
+	wants 'the blocks with these programs' etcd haproxy nginx prometheus protoc ruby systemctl || true
 	tests/pages/check $(BIN) $(PAGES)
 
 machines: programs
 	needs root python curl jq openssl systemctl dbus fence-agents resource-agents postgresql stateful nftables
 	tests/machines/check $(BIN) $(ARGS)
+
+etcd-programs: programs
+	needs python openssl etcd postgresql patroni-4 kube-apiserver coredns traefik
+	tests/etcd/programs/check $(BIN) $(ARGS)
+
+kubernetes: programs
+	needs root python openssl kube-apiserver kubectl coredns
+	tests/kubernetes/check $(BIN)
 
 # The resource agents of databases start hundreds of processes in each action. Beside other checks they miss their time limits.
 databases: programs
@@ -302,6 +313,14 @@ histories: programs $(SDKS:%=build-%)
 	go -C tests/histories build -buildvcs=false -o $(BIN)/quorate-histories .
 	$(BIN)/quorate-histories -programs $(BIN) -results "$$RESULTS" $(ARGS)
 
+etcd-lint:
+	needs go-1.26
+	tests/etcd/judges/check $(BIN) lint
+
+$(JUDGES:%=etcd-%): etcd-%: programs
+	needs go-1.26
+	tests/etcd/judges/check $(BIN) $* $(ARGS)
+
 upgrade: programs
 	needs cargo-nextest history root
 	for commit in $(FROM_COMMITS); do
@@ -317,6 +336,7 @@ benchmarks: programs
 monitoring: programs
 	needs python prometheus
 	tests/monitoring/check $(BIN)
+	tests/monitoring/discovery.py $(BIN)
 
 earlier-releases: programs
 	needs history jq python node go java
