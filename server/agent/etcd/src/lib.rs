@@ -17,6 +17,7 @@ mod gateway;
 mod kv;
 mod lease;
 mod lock;
+mod methods;
 mod queue;
 mod router;
 mod watch;

@@ -1,14 +1,12 @@
 //! Routes the requests of the port: gRPC to the services, and all others to the gateway.
 
-use std::{convert::Infallible, sync::LazyLock};
+use std::convert::Infallible;
 
 use futures_util::FutureExt;
 use hyper::{Request, Response, Version, header::CONTENT_TYPE};
-use prost_reflect::{DescriptorPool, MethodDescriptor};
 use quorate_agent_api::{ApiService, DeadlineLayer, RequestLimitLayer};
 use quorate_agent_transport::SocketInfo;
 use quorate_proto::etcd::{
-    FILE_DESCRIPTOR_SET,
     etcdserverpb::{
         auth_server::AuthServer, cluster_server::ClusterServer, kv_server::KvServer, lease_server::LeaseServer,
         maintenance_server::MaintenanceServer,
@@ -19,49 +17,16 @@ use quorate_proto::etcd::{
 use tonic::{Code, Status, body::Body, service::Routes};
 use tower::{ServiceBuilder, ServiceExt, service_fn, util::BoxCloneSyncService};
 
-use crate::{Server, budget::ShareSlot, gateway::Gateway, watch::framing};
+use crate::{
+    Server,
+    budget::ShareSlot,
+    gateway::Gateway,
+    methods::{method, unimplemented},
+    watch::framing,
+};
 
 /// Maximum size of a message in bytes, as in etcd: the largest write, and room for the rest of a transaction.
 const MAX_MESSAGE_BYTES: usize = 2 * 1024 * 1024;
-
-/// Our way to do what a method of etcd does, by the start of its path in gRPC and in the gateway.
-const ALTERNATIVES: [(&str, &str, &str); 7] = [
-    ("/etcdserverpb.KV/RangeStream", "/v3/kv/rangestream", "use Range with a limit"),
-    (
-        "/etcdserverpb.Cluster/",
-        "/v3/cluster/",
-        "agents join by themselves; see `quorate members` and `quorate evict NODE`",
-    ),
-    ("/etcdserverpb.Auth/", "/v3/auth/", "use `quorate access`, and an access key as the password"),
-    ("/etcdserverpb.Maintenance/Snapshot", "/v3/maintenance/snapshot", "use `quorate backup FILE`"),
-    (
-        "/etcdserverpb.Maintenance/Defragment",
-        "/v3/maintenance/defragment",
-        "agents free unused space by themselves; see `quorate status`",
-    ),
-    ("/etcdserverpb.Maintenance/Downgrade", "/v3/maintenance/downgrade", "see `quorate upgrade`"),
-    (
-        "/etcdserverpb.Maintenance/",
-        "/v3/maintenance/",
-        "agents check their data and choose their leader; see `quorate quorum`",
-    ),
-];
-
-static SCHEMA: LazyLock<DescriptorPool> =
-    LazyLock::new(|| DescriptorPool::decode(FILE_DESCRIPTOR_SET).unwrap_or_default());
-
-/// Returns the served method with this gRPC path.
-pub fn method(path: &str) -> Option<MethodDescriptor> {
-    let (service, name) = path.strip_prefix('/')?.split_once('/')?;
-    SCHEMA.get_service_by_name(service)?.methods().find(|method| method.name() == name)
-}
-
-/// Returns the error for a path of gRPC or of the gateway that is not served; none if etcd has no such path either.
-pub fn unimplemented(path: &str) -> Option<Status> {
-    let (.., alternative) =
-        ALTERNATIVES.iter().find(|(grpc, json, _)| path.starts_with(grpc) || path.starts_with(json))?;
-    Some(Status::unimplemented(format!("Quorate does not serve this method of etcd: {alternative}")))
-}
 
 pub fn new(server: Server, request_limit: RequestLimitLayer) -> ApiService {
     let routes = Routes::new(KvServer::new(server.clone()))

@@ -20,7 +20,7 @@ use serde_json::json;
 use tonic::{Status, body::Body, client::Grpc, metadata::MetadataMap};
 
 use self::json::{DynamicCodec, error_json, http_status, message_json};
-use crate::{VERSION, router};
+use crate::{VERSION, methods};
 
 /// The path of each method below `/v3/`, and its path in gRPC.
 const ROUTES: [(&str, &str); 25] = [
@@ -66,7 +66,7 @@ impl Gateway {
         };
         let Some((_, grpc_path)) = ROUTES.iter().find(|(known, _)| *known == name) else {
             return error_response(
-                &router::unimplemented(&format!("/v3/{name}")).unwrap_or(Status::not_found("Not Found")),
+                &methods::unimplemented(&format!("/v3/{name}")).unwrap_or(Status::not_found("Not Found")),
                 false,
             );
         };
@@ -109,7 +109,7 @@ impl Gateway {
     }
 
     async fn call(self, path: &'static str, request: Request<Body>) -> Result<Response<Body>, Status> {
-        let method = router::method(path).ok_or_else(|| Status::internal("the schema lacks a method"))?;
+        let method = methods::method(path).ok_or_else(|| Status::internal("the schema lacks a method"))?;
         let (head, body) = request.into_parts();
         let messages = body::messages(body, &method, &self.request_limit).await?;
         let request =
@@ -168,6 +168,6 @@ mod tests {
 
     #[test]
     fn each_route_has_a_method() {
-        assert_eq!(ROUTES.iter().find(|(_, path)| router::method(path).is_none()), None);
+        assert_eq!(ROUTES.iter().find(|(_, path)| methods::method(path).is_none()), None);
     }
 }
