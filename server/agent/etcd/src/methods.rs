@@ -12,7 +12,7 @@ const ALTERNATIVES: [(&str, &str, &str); 7] = [
     (
         "/etcdserverpb.Cluster/",
         "/v3/cluster/",
-        "agents join by themselves; see `quorate members` and `quorate evict NODE`",
+        "agents join by themselves; see `quorate members` and `quorate evict NODE --reason TEXT`",
     ),
     ("/etcdserverpb.Auth/", "/v3/auth/", "use `quorate access`, and an access key as the password"),
     ("/etcdserverpb.Maintenance/Snapshot", "/v3/maintenance/snapshot", "use `quorate backup FILE`"),
