@@ -87,20 +87,27 @@ impl Drop for SmallDisk {
     }
 }
 
-/// Shim between an agent and the C library. It delays syncs like a slow disk, and fails them like a broken disk while a
-/// marker file exists. Writes work as usual, so only code that checks the result of `fsync` notices.
+/// Shim between an agent and the C library. It delays syncs like a slow disk. While a marker file exists, it fails them
+/// like a broken disk, or holds them if the file is not empty. Writes work as usual, so only code that checks the result
+/// of `fsync` notices.
 const SHIM: &str = r#"
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 static int broken(void) {
     const char *mark = getenv("BROKEN_DISK"), *slow = getenv("SLOW_DISK");
     if (slow) usleep(1000 * atoi(slow));
-    return mark && access(mark, F_OK) == 0;
+    struct stat marker;
+    while (mark && stat(mark, &marker) == 0) {
+        if (marker.st_size == 0) return 1;
+        usleep(10000);
+    }
+    return 0;
 }
 
 int fsync(int file) {
@@ -146,6 +153,17 @@ impl BrokenDisk {
     /// When the marker file cannot be written.
     pub fn fail_syncs(&self) {
         fs::write(&self.marker, "").expect("a file beside the data folder");
+    }
+
+    /// Makes all further syncs wait for the repair.
+    ///
+    /// # Panics
+    /// When the marker file cannot be written.
+    pub fn hold_syncs(&self) {
+        let draft = self.marker.with_extension("draft");
+        fs::write(&draft, "hold")
+            .and_then(|()| fs::rename(draft, &self.marker))
+            .expect("a file beside the data folder");
     }
 
     /// Repairs the disk.

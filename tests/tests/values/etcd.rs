@@ -7,7 +7,7 @@ use quorate_proto::etcd::{
     v3lockpb::{LockRequest, UnlockRequest, lock_client::LockClient},
 };
 use quorate_tests::{
-    Cluster, MAX_WAIT, Plan,
+    BrokenDisk, Cluster, MAX_WAIT, Plan,
     etcd::{Etcd, under, with_listeners},
     services::LONG_TIMEOUTS,
     wait_for, wait_until,
@@ -123,6 +123,21 @@ async fn c3_k4_agent_without_quorum_ends_streams_and_refuses_writes() {
     cluster.restart(&["n2", "n3"]);
     assert_eq!(etcd.all().await[0].value, b"1");
     wait_until("the end of the waiter", async || has_waiters(1).await).await;
+}
+
+#[tokio::test]
+async fn health_is_false_while_the_disks_of_a_majority_hang() {
+    let mut plan = with_listeners(plan(3));
+    let disks: Vec<_> = plan.specs()[1..].iter_mut().map(BrokenDisk::attach).collect();
+    let cluster = plan.start_with_quorum().await;
+    let etcd = Etcd::at(cluster.agent("n1"));
+    let has_health = async |health| http(&etcd.address, "GET /health", &[]).await.contains(health);
+    wait_until("health", async || has_health(r#""health":"true""#).await).await;
+    disks.iter().for_each(BrokenDisk::hold_syncs);
+    etcd.put("/a", b"", 0).await.unwrap_err();
+    wait_until("a failed check", async || has_health(r#""health":"false""#).await).await;
+    disks.iter().for_each(BrokenDisk::repair);
+    wait_until("health", async || has_health(r#""health":"true""#).await).await;
 }
 
 #[tokio::test]
@@ -243,6 +258,10 @@ async fn prometheus_discovers_members_and_names_only_from_current_data() {
         members[2]["targets"][0] == cluster.agent("n3").http()
             && members[2]["labels"]["__meta_quorate_label_rack_id"] == "7"
     );
+    // Names now wait for the data of n3, but the members are known.
+    cluster.kill_and_restart(&["n1"]);
+    cluster.quorum_of(&["n1", "n2"]).await;
+    list(&cluster, "/discovery/members", 3).await;
     cluster.kill(&["n2"]);
     wait_until("a refusal", async || http_text(&cluster, "n1", "/discovery/members").await.contains("503 Service"))
         .await;
