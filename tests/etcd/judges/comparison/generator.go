@@ -234,7 +234,7 @@ func eachOperation(request *pb.TxnRequest, visit func(*pb.RequestOp)) {
 }
 
 // avoidCrash changes puts that keep the value or the lease of a key that their transaction may delete. etcd's check for overlaps
-// misses some of those, and then its server panics.
+// misses some of those, and its server then reads a record that no longer exists.
 func avoidCrash(request *pb.TxnRequest) {
 	eachOperation(request, func(first *pb.RequestOp) {
 		eachOperation(request, func(second *pb.RequestOp) {

@@ -59,7 +59,8 @@ func runRound(ctx context.Context, seed uint64, folder string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, reference.Close()) }()
-	agents, err := cluster.Start(ctx, cluster.Config{Server: cluster.Quorate(*programs), Size: agentCount, Folder: filepath.Join(folder, "quorate")})
+	server = cluster.Quorate(*programs)
+	agents, err := cluster.Start(ctx, cluster.Config{Server: server, Size: agentCount, Folder: filepath.Join(folder, "quorate")})
 	if err != nil {
 		return err
 	}

@@ -11,8 +11,8 @@ import (
 	"go.etcd.io/etcd/tests/v3/robustness/model"
 )
 
-// checkRevisionOrder names calls that report an older revision than a call that had returned before them. The search for a linearization would
-// fail too, but may take until its time limit, and names no call.
+// checkRevisionOrder names calls that report an older revision than a call that had returned before them. The search for a
+// linearization would fail too, but may take until its time limit, and names no call.
 func (h history) checkRevisionOrder() (err error) {
 	const limit = 5
 	var answered []porcupine.Operation
