@@ -47,7 +47,7 @@ fix: stubs page ## Formats all code, regenerates files, and applies the safe fix
 	cargo fmt --all
 	cargo update --workspace --manifest-path server/fuzz/Cargo.toml
 	cd sdk-bindings/python && .venv/bin/ruff check --quiet --fix . && .venv/bin/ruff format --quiet .
-	gofmt -w sdk-bindings/go tests/histories
+	gofmt -w sdk-bindings/go tests/histories tests/etcd/judges
 	npm --prefix $(TYPESCRIPT) run --silent fix
 	cd sdk-bindings/java && mvn --quiet --batch-mode spotless:apply
 
