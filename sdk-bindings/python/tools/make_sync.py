@@ -32,6 +32,7 @@ REPLACEMENTS = {
             "Admin",
             "Barrier",
             "Election",
+            "Etcd",
             "Event",
             "Fencing",
             "Hierarchy",

@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from quorate.v1.admin_pb2_grpc import AdminServiceStub
     from quorate.v1.barrier_pb2_grpc import BarrierServiceStub
     from quorate.v1.election_pb2_grpc import ElectionServiceStub
-    from quorate.v1.etcd_pb2_grpc import EtcdServiceAsyncStub
+    from quorate.v1.etcd_pb2_grpc import EtcdServiceStub
     from quorate.v1.event_pb2_grpc import EventServiceStub
     from quorate.v1.fencing_pb2_grpc import FencingServiceStub
     from quorate.v1.hierarchy_pb2_grpc import HierarchyServiceStub
@@ -90,7 +90,7 @@ class Stubs:
         self.admin: AdminServiceStub = admin.AdminServiceStub(channel)
         self.barriers: BarrierServiceStub = barrier.BarrierServiceStub(channel)
         self.elections: ElectionServiceStub = election.ElectionServiceStub(channel)
-        self.etcd: EtcdServiceAsyncStub = etcd.EtcdServiceStub(channel)
+        self.etcd: EtcdServiceStub = etcd.EtcdServiceStub(channel)
         self.events: EventServiceStub = event.EventServiceStub(channel)
         self.fencing: FencingServiceStub = fencing.FencingServiceStub(channel)
         self.hierarchy: HierarchyServiceStub = hierarchy.HierarchyServiceStub(channel)
