@@ -47,7 +47,7 @@ async fn only_agent_that_can_represent_its_site_gets_the_seat_back() {
         fs::write(agent.spec().data.with_extension("toml"), "").unwrap();
         agent.sigkill();
         agent.restart();
-        sites.site("berlin").quorum_all().await;
+        sites.site("berlin").wait_until_ready().await;
     }
     sites.site_mut("berlin").agent_mut("n1").sigkill();
     sites.site("berlin").wait_for_new_primary("n2", "n1").await;
@@ -71,7 +71,7 @@ async fn standby_with_bad_certificate_files_is_reported_and_does_not_get_the_sea
     plan.assert_exit(5, "missing.pem");
 
     sites.site_mut("berlin").kill_and_restart(&[&bad]);
-    sites.site("berlin").quorum_all().await;
+    sites.site("berlin").wait_until_ready().await;
     Cli::new([sites.site("berlin").agent(&leader).socket()])
         .wait_for_output(&["status"], &format!("{bad} cannot represent"))
         .await;
