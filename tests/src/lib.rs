@@ -31,6 +31,7 @@ mod health;
 pub mod history;
 mod lab;
 pub mod links;
+pub mod memory;
 mod ports;
 mod probe;
 mod process;

@@ -3987,6 +3987,9 @@ pub struct Report {
     /// Address of the node's metrics as `host:port`; empty if it serves none.
     #[prost(string, tag = "21")]
     pub http_address: ::prost::alloc::string::String,
+    /// True if the disk of the node is full or stalled, so that another voter should lead.
+    #[prost(bool, tag = "22")]
+    pub disk_fault: bool,
 }
 impl ::prost::Name for Report {
     const NAME: &'static str = "Report";

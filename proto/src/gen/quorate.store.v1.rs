@@ -795,9 +795,9 @@ pub mod etcd_change {
         /// Grants a lease.
         #[prost(message, tag = "2")]
         Grant(super::EtcdGrant),
-        /// Ends the lease with this id.
-        #[prost(int64, tag = "3")]
-        Revoke(i64),
+        /// Ends a lease.
+        #[prost(message, tag = "3")]
+        Revoke(super::EtcdRevoke),
         /// Ends the access to revisions before this one.
         #[prost(uint64, tag = "4")]
         Compact(u64),
@@ -834,6 +834,26 @@ impl ::prost::Name for EtcdGrant {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.store.v1.EtcdGrant".into()
+    }
+}
+/// The end of a lease.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EtcdRevoke {
+    /// Id of the lease.
+    #[prost(int64, tag = "1")]
+    pub id: i64,
+    /// Revision at which the author was allowed to delete all keys of the lease; 0 if it may delete any key.
+    #[prost(uint64, tag = "2")]
+    pub checked_revision: u64,
+}
+impl ::prost::Name for EtcdRevoke {
+    const NAME: &'static str = "EtcdRevoke";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.EtcdRevoke".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.EtcdRevoke".into()
     }
 }
 /// The result of an EtcdChange.

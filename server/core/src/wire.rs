@@ -408,6 +408,8 @@ pub struct Report {
     pub suffrage: Suffrage,
     /// The features that the origin's cluster uses. Only voters report them, so that a new feature causes few reports.
     pub features_used: Features,
+    /// Whether the origin's disk is full or stalled, so that another voter should lead.
+    pub has_disk_fault: bool,
     /// The profile of the origin.
     pub profile: Arc<Profile>,
 }

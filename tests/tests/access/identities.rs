@@ -112,3 +112,22 @@ mod as_root {
         root(n1).backup().await.unwrap();
     }
 }
+
+#[tokio::test]
+async fn certificate_of_version_1_is_refused_with_the_cause() {
+    let folder = tempfile::tempdir().unwrap();
+    let script = r#"
+        new="openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
+        $new -x509 -subj /CN=ca -keyout ca.key -out ca.pem
+        # OpenSSL 3.2 and later write version 1 only on request.
+        $new -x509 -x509v1 -subj /CN=old -keyout old.key -out old.pem -config /dev/null ||
+            $new -subj /CN=old -keyout old.key | openssl x509 -req -CA ca.pem -CAkey ca.key -out old.pem"#;
+    let made = Command::new("sh").args(["-ec", script]).current_dir(&folder).output().unwrap();
+    assert!(made.status.success(), "{made:?}");
+    let [ca, certificate, key] = [("ca", "ca.pem"), ("certificate", "old.pem"), ("key", "old.key")]
+        .map(|(flag, file)| format!("--from-{flag}={}", folder.path().join(file).display()));
+    let cluster = Plan::new(1).with_quorum().start_with_quorum().await;
+    let from = format!("--from={}", cluster.agent("n1").api());
+    let output = cluster.cli(&["n1"]).run(&["value", "copy-etcd", "--dry-run", &from, &ca, &certificate, &key]).await;
+    assert!(output.code != 0 && output.stderr.contains("old.pem cannot be used: it has X.509 version 1"), "{output:?}");
+}

@@ -4,6 +4,7 @@ use quorate_tests::{
     Cli, Cluster, Lab, MAX_WAIT, Plan,
     links::{every_pair, has_trusted},
     wait_for,
+    web::http,
 };
 use serde_json::Value;
 
@@ -83,4 +84,13 @@ async fn failed_network_is_reported_once() {
     })
     .await;
     assert!(follow_advice(&cluster, &status, "bad_link").await.contains("net1"));
+}
+
+#[tokio::test]
+async fn discovery_leaves_out_the_loopback_addresses_of_other_machines() {
+    let cluster = Plan::inside(Lab::new(3, 1)).flags(&FAST_RETRY_FLAGS).form_quorate().await;
+    cluster.wait_until_ready().await;
+    let response = http(cluster.agent("n2").http(), "GET /discovery/members", &[]).await;
+    let groups: Vec<Value> = serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap();
+    assert!(groups.len() == 1 && groups[0]["labels"]["__meta_quorate_node"] == "n2", "{response}");
 }

@@ -141,6 +141,53 @@ async fn health_is_false_while_the_disks_of_a_majority_hang() {
 }
 
 #[tokio::test]
+async fn d6_renewal_reaches_the_next_leader_while_the_disk_of_the_leader_hangs() {
+    let mut plan = with_listeners(plan(3));
+    let disks: Vec<_> = plan.specs().iter_mut().map(|spec| (spec.name.clone(), BrokenDisk::attach(spec))).collect();
+    let cluster = plan.start_with_quorum().await;
+    let leader = cluster.primary().await;
+    let (etcd, disk) =
+        (Etcd::at(cluster.agent(cluster.others(&leader)[0])), disks.iter().find(|(name, _)| *name == leader));
+    let id = etcd.grant(5).await.unwrap();
+    etcd.put("/holder", b"", id).await.unwrap();
+    // A longer lease that nobody renews shows when the first one would have ended under the next leader.
+    etcd.put("/witness", b"", etcd.grant(8).await.unwrap()).await.unwrap();
+    let renewals = async {
+        loop {
+            let request = tokio_stream::once(pb::LeaseKeepAliveRequest { id });
+            let renewal = async { etcd.leases().lease_keep_alive(request).await?.into_inner().message().await };
+            assert!(renewal.await.ok().flatten().is_none_or(|response| response.ttl == 5), "the lease has ended");
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    let outage = async {
+        disk.unwrap().1.hold_syncs();
+        wait_for("a write", MAX_WAIT, async || etcd.put("/a", b"", 0).await).await;
+        wait_until("an expiry", async || etcd.all().await.iter().all(|key| key.key != b"/witness")).await;
+    };
+    tokio::select! { () = renewals => {}, () = outage => {} }
+    assert!(etcd.all().await.iter().any(|key| key.key == b"/holder"));
+    disk.unwrap().1.repair();
+}
+
+#[tokio::test]
+async fn c2_large_deletion_outlasts_the_time_limit_of_the_log() {
+    let mut plan = with_listeners(plan(1));
+    let disk = BrokenDisk::attach(&mut plan.specs()[0]);
+    let cluster = plan.start_with_quorum().await;
+    let etcd = Etcd::at(cluster.agent("n1"));
+    wait_for("a write", MAX_WAIT, async || etcd.put("/a", b"", 0).await).await;
+    disk.hold_syncs();
+    let pb::RangeRequest { key, range_end, .. } = under("/");
+    let deletion = async { etcd.kv().delete_range(pb::DeleteRangeRequest { key, range_end, prev_kv: false }).await };
+    let short_write = async {
+        assert_eq!(etcd.put("other", b"", 0).await.unwrap_err().message(), "etcdserver: request timed out");
+        disk.repair();
+    };
+    assert_eq!(tokio::join!(deletion, short_write).0.unwrap().get_ref().deleted, 1);
+}
+
+#[tokio::test]
 async fn s1_cancelled_wait_leaves_the_queue_unless_a_retry_has_its_place() {
     let (_cluster, etcd) = start(1).await;
     let lock = |lease| {

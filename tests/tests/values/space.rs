@@ -66,10 +66,13 @@ async fn d5_space_of_a_restore_returns_after_its_agent_has_died() {
 }
 
 mod as_root {
+    use futures_util::future::join_all;
+    use quorate::SessionOptions;
     use quorate_proto::etcd::etcdserverpb::{DeleteRangeRequest, RangeRequest};
     use quorate_tests::{
         Cluster, SmallDisk,
         etcd::{Etcd, under, with_listeners},
+        memory::show_memory_limit,
     };
 
     use super::*;
@@ -253,6 +256,55 @@ mod as_root {
         wait_until("a refusal", async || dry_run().await.is_err_and(|error| error.to_string().contains("disk"))).await;
         disk.free();
         wait_for("a dry run", MAX_WAIT, dry_run).await;
+    }
+
+    #[tokio::test]
+    async fn d5_leader_on_a_full_disk_hands_over_and_sessions_stay() {
+        let mut plan = with_listeners(plan(3));
+        let disks: Vec<_> =
+            plan.specs().iter_mut().map(|spec| (spec.name.clone(), SmallDisk::attach(spec, "100m"))).collect();
+        let cluster = plan.start_with_quorum().await;
+        let session = client(&cluster).open_session(SessionOptions::new().ttl(MAX_WAIT * 5)).await.unwrap();
+        session.bind("holder", "").await.unwrap();
+        // The second round moves the lead back, in the same view.
+        for _ in 0..2 {
+            let leader = cluster.primary().await;
+            let (disk, etcd) =
+                (&disks.iter().find(|(name, _)| *name == leader).unwrap().1, Etcd::at(cluster.agent(&leader)));
+            disk.fill();
+            cluster.wait_for_new_primary(cluster.others(&leader)[0], &leader).await;
+            wait_for("a key", MAX_WAIT, async || etcd.put("/a", b"", 0).await).await;
+            wait_for("a value", MAX_WAIT, async || client(&cluster).put_value("a", "").await).await;
+            disk.free();
+            cluster.quorum_all().await;
+        }
+        session.bind("again", "").await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn d5_responses_and_slow_watchers_of_etcd_stay_within_the_memory_limit() {
+        const LIMIT: u64 = 256 << 20;
+        let mut plan = with_listeners(plan(1));
+        show_memory_limit(&mut plan.specs()[0], LIMIT);
+        let cluster = plan.start_with_quorum().await;
+        let agent = cluster.agent("n1");
+        for number in 0..12 {
+            Etcd::at(agent).put(&format!("/{number}"), &vec![number; MIB], 0).await.unwrap();
+        }
+        let lists = (0..40).map(async |_| Etcd::at(agent).range(under("/")).await.unwrap().kvs.len());
+        assert_eq!(join_all(lists).await, [12; 40]);
+
+        // All watchers but the last read nothing. The agent ends their connections when others wait.
+        let mut watches = Vec::new();
+        let etcd = Etcd::at(agent);
+        for _ in 0..50 {
+            watches.push(etcd.watch("/", 0).await.unwrap().0);
+        }
+        let (mut reader, _) = Etcd::at(agent).watch("/", 0).await.unwrap();
+        let RangeRequest { key, range_end, .. } = under("/");
+        Etcd::at(agent).kv().delete_range(DeleteRangeRequest { key, range_end, prev_kv: false }).await.unwrap();
+        assert_eq!(reader.revisions(12).await, [14; 12]);
+        assert!(agent.memory("VmHWM") < LIMIT, "{} MiB", agent.memory("VmHWM") >> 20);
     }
 
     #[tokio::test]

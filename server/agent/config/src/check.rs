@@ -1,10 +1,6 @@
 //! Fills in the defaults and validates each value, alone and against the other values.
 
-use std::{
-    collections::BTreeSet,
-    net::{IpAddr, SocketAddr},
-    time::Duration,
-};
+use std::{collections::BTreeSet, net::SocketAddr, time::Duration};
 
 use quorate_core::types::{Address, Boot, Identity, Network, NodeId, NodeName};
 
@@ -110,15 +106,13 @@ fn resolve_level(draft: Draft, level: u32, origins: &Origins) -> Result<Config, 
 pub(super) fn warnings(config: &Config) -> Vec<String> {
     let mut warnings = Vec::new();
     let DiscoveryConfig { seeds, srv, multicast, .. } = &config.discovery;
-    let is_local = |text: &str| {
-        hosts::split(text).is_ok_and(|(host, _)| {
-            host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip: IpAddr| ip.is_loopback())
-        })
-    };
     let has_remote_multicast =
         multicast.as_ref().is_some_and(|multicast| !multicast.interface.is_some_and(|ip| ip.is_loopback()));
-    let has_remote_peers = seeds.iter().any(|seed| !is_local(seed)) || !srv.is_empty() || has_remote_multicast;
-    for network in config.networks.iter().filter(|network| has_remote_peers && is_local(network.advertise.as_str())) {
+    let has_remote_peers =
+        seeds.iter().any(|seed| !hosts::is_loopback(seed)) || !srv.is_empty() || has_remote_multicast;
+    for network in
+        config.networks.iter().filter(|network| has_remote_peers && hosts::is_loopback(network.advertise.as_str()))
+    {
         warnings.push(format!(
             "network '{}' advertises {}, which only this machine can reach, but its peers are on other machines",
             network.name, network.advertise

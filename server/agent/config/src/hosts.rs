@@ -13,6 +13,12 @@ pub(super) fn split(text: &str) -> Result<(String, u16), String> {
     check_port(port).map(|port| (host.into(), port))
 }
 
+/// Returns whether only the machine itself can reach `host:port`.
+#[must_use]
+pub fn is_loopback(text: &str) -> bool {
+    split(text).is_ok_and(|(host, _)| host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback()))
+}
+
 /// Reads an advertised address: one that others can dial. Without a port it takes `port`.
 pub(super) fn advertised(text: &str, port: u16) -> Result<String, String> {
     let (host, port) = match text.parse::<IpAddr>() {

@@ -37,6 +37,7 @@ use quorate_core::types::Features;
 
 pub use self::{
     args::SettingsArgs,
+    hosts::is_loopback,
     log_filter::filter,
     model::{
         AccessConfig, ApiTlsConfig, Config, DiscoveryConfig, LogConfig, LogFormat, MulticastConfig, NetworkConfig,

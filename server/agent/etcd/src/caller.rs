@@ -109,7 +109,9 @@ impl Call {
     /// Keeps a share until the client has taken the response of the call.
     pub fn keep_for_response(&self, mut share: Share, bytes: usize) {
         share.shrink_to(bytes);
-        self.memory.iter().zip([share]).for_each(|((.., slot), share)| drop(slot.0.set(share)));
+        if let Some((.., slot)) = &self.memory {
+            drop(slot.0.set(share));
+        }
     }
 
     /// Returns the error for a stream. Go's client gives up after `no leader`, so only a client that asks for that error gets it.

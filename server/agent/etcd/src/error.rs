@@ -48,7 +48,7 @@ fn refusal(error: Error) -> Status {
         Error::NoSpace => (ResourceExhausted, "mvcc: database space exceeded"),
         Error::LeaseNotFound => (NotFound, "requested lease not found"),
         Error::LeaseExists => (FailedPrecondition, "lease already exists"),
-        Error::Unknown | Error::ImportConflict => (Unavailable, "leader changed"),
+        Error::Unknown | Error::ImportConflict | Error::LeaseChanged => (Unavailable, "leader changed"),
         Error::Incomplete => return Status::failed_precondition(quorate_agent_api::etcd::INCOMPLETE),
         Error::AccountLimit => {
             return Status::resource_exhausted("the account has reached its limit `values` or `value_bytes`");

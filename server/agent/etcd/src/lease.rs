@@ -1,13 +1,14 @@
 //! The service `Lease`.
 
 use futures_util::{StreamExt, TryStreamExt};
+use quorate_agent_api::etcd::Failure;
 use quorate_core::{
     access::PathAccess,
-    values::etcd::{KeyRange, MAX_LEASE_SECONDS, MIN_LEASE_SECONDS},
+    values::etcd::{Error, KeyRange, MAX_LEASE_SECONDS, MIN_LEASE_SECONDS},
 };
 use quorate_proto::{
     etcd::etcdserverpb::{self as pb, lease_server::Lease},
-    store::v1::{EtcdGrant, EtcdLeaseQuery, etcd_change, etcd_request::Kind},
+    store::v1::{EtcdGrant, EtcdLeaseQuery, EtcdRevoke, etcd_change, etcd_request::Kind},
 };
 use tonic::{Code, Request, Response, Status, Streaming};
 
@@ -44,6 +45,22 @@ impl Call {
         keys.iter().try_for_each(|key| self.caller.permit.check(&KeyRange::key(key).need(access))).map_err(status)
     }
 
+    /// Ends a lease if the caller may delete all its keys, and returns the revision.
+    async fn revoke(&self, id: i64) -> Result<u64, Status> {
+        loop {
+            let mut revoke = EtcdRevoke { id, checked_revision: 0 };
+            if !self.caller.permit.allows(&KeyRange::default().need(PathAccess::Use)) {
+                let lease = self.lease(EtcdLeaseQuery { id, with_keys: true, ..<_>::default() }).await?;
+                self.check_keys(&lease.keys, PathAccess::Use)?;
+                revoke.checked_revision = lease.header.map_or(1, |header| header.revision.cast_unsigned());
+            }
+            match self.caller.change_keys(etcd_change::Kind::Revoke(revoke)).await {
+                Err(Failure::Refused(Error::LeaseChanged)) => {}
+                result => return result.map(|(revision, ())| revision).map_err(status),
+            }
+        }
+    }
+
     async fn renew(self, id: i64) -> Result<pb::LeaseKeepAliveResponse, Status> {
         self.caller.permit.recheck(0).await.map_err(status)?;
         let lease = self.lease(EtcdLeaseQuery { id, renew: true, ..<_>::default() }).await?;
@@ -62,11 +79,7 @@ impl Lease for Server {
 
     async fn lease_revoke(&self, request: Request<pb::LeaseRevokeRequest>) -> RpcResult<pb::LeaseRevokeResponse> {
         let (call, request) = self.accept("LeaseRevoke", request).await?;
-        if !call.caller.permit.allows(&KeyRange::default().need(PathAccess::Use)) {
-            let lease = call.lease(EtcdLeaseQuery { id: request.id, with_keys: true, ..<_>::default() }).await?;
-            call.check_keys(&lease.keys, PathAccess::Use)?;
-        }
-        let (revision, ()) = call.caller.change_keys(etcd_change::Kind::Revoke(request.id)).await.map_err(status)?;
+        let revision = call.revoke(request.id).await?;
         Ok(Response::new(pb::LeaseRevokeResponse { header: call.header(revision) }))
     }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use quorate_agent_host::problems::{Problems, Subject};
 use quorate_agent_runtime::{driver::Handle, members::voter_disks, values::read_blocking};
+use quorate_core::types::DiskFault;
 use quorate_paged_store::Files;
 use quorate_proto::store::v1::DiskSpace;
 use quorate_values::Store;
@@ -33,9 +34,12 @@ pub(super) async fn watch(handle: Handle, files: Files, problems: Problems) {
         problems.set(Subject::DataFolder, PROBLEM_KEY, is_full.then(|| PROBLEM_TEXT.to_owned()));
         // A voter that lags gets no deletions, so a refusal would not help it.
         let is_current = handle.readiness().stale.is_none();
-        values.set_at_capacity(is_full && is_current && is_filled_by_values(values.store(), files.clone()).await);
+        let is_at_capacity = is_full && is_current && is_filled_by_values(values.store(), files.clone()).await;
+        values.set_at_capacity(is_at_capacity);
         let are_voters_full = values.is_leader() && are_voters_full(&handle).await;
         values.set_voters_full(are_voters_full);
+        // In the other two cases, any leader refuses new values.
+        handle.report_disk(DiskFault::Full, is_full && !is_at_capacity && !are_voters_full).await;
         is_polling = is_full || are_voters_full;
         sleep(POLL_INTERVAL).await;
     }

@@ -16,7 +16,7 @@ use quorate_agent_runtime::{
     sampling::SAMPLE_INTERVAL,
 };
 use quorate_agent_transport::Traffic;
-use quorate_core::StaleReason;
+use quorate_core::{StaleReason, types::DiskFault};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::{
@@ -26,6 +26,8 @@ use super::{
 
 /// Time between two liveness checks of the driver.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Duration of a write to the cluster database from which another voter should lead. A disk that is only busy takes less.
+const STALLED_WRITE: Duration = Duration::from_secs(5);
 /// Silence of the driver after which the agent counts as dead.
 const DEAD_AFTER: Duration = Duration::from_secs(10);
 /// Time for which the copy of a voter may be out of date without a report. A restart or a change of the leader takes less.
@@ -78,6 +80,8 @@ impl HealthMonitor {
             let database = self.handle.inspect(|node| node.database()).await?;
             self.last_response.update();
             self.disk.check_slow_writes(database);
+            let is_stalled = database.pending_since.is_some_and(|since| since.elapsed() >= STALLED_WRITE);
+            self.handle.report_disk(DiskFault::Stalled, is_stalled).await;
             self.check_copy(&mut current_at);
             if tick % (SAMPLE_INTERVAL.as_secs() / CHECK_INTERVAL.as_secs()) == 0 {
                 let quorum = self.metrics.sample_node(&self.handle, &self.traffic).await?;

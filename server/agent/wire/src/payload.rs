@@ -150,6 +150,7 @@ fn report_to_pb(report: &Report) -> pb::Report {
         etcd_url: report.profile.etcd_url.clone(),
         http_address: report.profile.http_address.clone(),
         features_used: report.features_used.0,
+        disk_fault: report.has_disk_fault,
     }
 }
 
@@ -185,6 +186,7 @@ fn report(from: pb::Report) -> Result<Arc<Report>, WireError> {
             http_address: text("report.http_address", from.http_address)?,
         }),
         features_used: Features(from.features_used),
+        has_disk_fault: from.disk_fault,
     }))
 }
 

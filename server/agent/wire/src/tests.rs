@@ -127,6 +127,7 @@ fn report() -> Arc<Report> {
         cluster: Some(ClusterUid([3; 16])),
         suffrage: Suffrage::Witness,
         features_used: Features(1 << 40),
+        has_disk_fault: true,
         profile: Arc::new(Profile {
             etcd_url: "http://10.0.0.1:2379".into(),
             http_address: "10.0.0.1:7601".into(),

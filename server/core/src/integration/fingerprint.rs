@@ -18,6 +18,7 @@ impl Hash for Integration {
             founding,
             suffrage,
             features_used,
+            disk_faults,
             form_until,
             peers,
             reports,
@@ -56,7 +57,7 @@ impl Hash for Integration {
         } = self;
         let is_map_current = last_map_inputs.as_ref() == Some(&self.map_inputs());
         (me, peers, reports, reach_states, unconnected, evictions, unresponsive, discovered, watched).hash(state);
-        (cluster, founding, suffrage, features_used).hash(state);
+        (cluster, founding, suffrage, features_used, disk_faults).hash(state);
         (form_until, trusted_at, urgent, silences_until, batch_armed, leaving, departed).hash(state);
         (current, in_view, stable, promised, last_write, durable_write, history, foreign_views).hash(state);
         (is_map_current, map, ranking, stage, skipped, resume_deadline).hash(state);

@@ -37,8 +37,8 @@ use crate::{
     settings::Settings,
     status::ViewState,
     types::{
-        ClusterUid, Duration, Features, History, Identity, Incarnation, Instant, Loss, Network, NodeName, Now,
-        Suffrage, ViewId, ViewRecord,
+        ClusterUid, DiskFault, Duration, Features, History, Identity, Incarnation, Instant, Loss, Network, NodeName,
+        Now, Suffrage, ViewId, ViewRecord,
     },
     wire::{Eviction, Hello, Payload, Report, Unreached},
 };
@@ -111,6 +111,7 @@ pub struct Integration {
     founding: Option<ClusterUid>,
     suffrage: Suffrage,
     features_used: Features,
+    disk_faults: BTreeSet<DiskFault>,
     /// End of the time in which a node without a view searches for others.
     form_until: Instant,
 
@@ -181,6 +182,7 @@ impl Integration {
             founding: None,
             suffrage: Suffrage::default(),
             features_used,
+            disk_faults: BTreeSet::new(),
             form_until: Instant::ZERO,
             peers: BTreeMap::new(),
             reports: Reports::new(settings.max_nodes),
@@ -330,6 +332,14 @@ impl Integration {
     /// Sets whether this node votes. Voters rank first.
     pub fn set_suffrage(&mut self, now: Now, suffrage: Suffrage, out: Out<'_>) {
         if core::mem::replace(&mut self.suffrage, suffrage) != suffrage {
+            self.arm_batch(now, out);
+        }
+    }
+
+    /// Sets whether the disk has a fault.
+    pub fn set_disk_fault(&mut self, now: Now, fault: DiskFault, is_present: bool, out: Out<'_>) {
+        let has_changed = if is_present { self.disk_faults.insert(fault) } else { self.disk_faults.remove(&fault) };
+        if has_changed {
             self.arm_batch(now, out);
         }
     }

@@ -277,6 +277,7 @@ mod tests {
             cluster: None,
             suffrage: Suffrage::default(),
             features_used: <_>::default(),
+            has_disk_fault: false,
             profile: Arc::default(),
         })
     }

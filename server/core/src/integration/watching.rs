@@ -194,6 +194,7 @@ impl Integration {
             cluster: self.cluster.or(self.founding),
             suffrage: self.suffrage,
             features_used: if self.suffrage == Suffrage::NonVoter { Features::default() } else { self.features_used },
+            has_disk_fault: !self.disk_faults.is_empty(),
             profile: self.settings.profile.clone(),
         }
     }

@@ -14,8 +14,8 @@ use crate::{
         TicketRights,
     },
     types::{
-        Address, ClusterUid, ConnId, Duration, Epoch, Features, Identity, Incarnation, Instant, Loss, Network,
-        NodeName, ViewId, ViewRecord,
+        Address, ClusterUid, ConnId, DiskFault, Duration, Epoch, Features, Identity, Incarnation, Instant, Loss,
+        Network, NodeName, ViewId, ViewRecord,
     },
     wire::{Eviction, Frame, Phase, Refusal, Request},
 };
@@ -91,6 +91,13 @@ pub enum Event {
     Carrier {
         /// The full set of such networks.
         dead: BTreeSet<Network>,
+    },
+    /// The result of a check of the disk.
+    Disk {
+        /// The fault for which it was checked.
+        fault: DiskFault,
+        /// Whether it has that fault.
+        is_present: bool,
     },
     /// A caller makes a request.
     Command(Command),

@@ -189,6 +189,9 @@ impl Node {
             Event::Persisted { number } => self.on_persisted(now, number, out),
             Event::Discovered { source, addresses } => self.on_discovered(now, source, addresses, out),
             Event::Carrier { dead } => self.on_carrier(now, dead, out),
+            Event::Disk { fault, is_present } => {
+                self.integration(|integration, out| integration.set_disk_fault(now, fault, is_present, out));
+            }
             Event::Command(command) => self.on_command(now, command, out),
             Event::Process(fact) => {
                 self.recovery(now, out, |recovery, out| recovery.on_process_event(now.at, fact, out))

@@ -30,13 +30,16 @@ const MAX_BACKOFF_BEATS: u32 = 16;
 const LEADER_TIMEOUT_BEATS: u32 = 20;
 /// Timeout of a hand-over, in heartbeats. After it the leader continues to lead.
 const HANDOVER_TIMEOUT_BEATS: u32 = 5;
+/// Pause between two hand-overs of a leader whose disk has a fault, in heartbeats.
+const HANDOVER_PAUSE_BEATS: u32 = 20;
 
 /// The election in the present view.
 #[derive(Clone, Hash, Debug, Default)]
 pub struct Election {
     /// Time since which there has been no leader among the members.
     leaderless_since: Option<Instant>,
-    /// The successor, and the deadline of the hand-over; this node if it keeps the lead. Set at most once in a view.
+    /// The successor, and the deadline of the hand-over; this node if it keeps the lead. Only a disk fault or a departure
+    /// sets it twice in a view.
     handover: Option<(NodeName, Instant)>,
     /// Members that gave up the lead in this view.
     resigned: BTreeSet<NodeName>,
@@ -90,8 +93,13 @@ fn seat_of(member: &Identity, report_of: ReportOf<'_>) -> SeatAbility {
     report_of(&member.name).map(|report| report.profile.seat).unwrap_or_default()
 }
 
+fn has_disk_fault(member: &Identity, report_of: ReportOf<'_>) -> bool {
+    report_of(&member.name).is_some_and(|report| report.has_disk_fault)
+}
+
 impl Quorum {
     /// The voters of the view in the order in which they are to lead. In a site, those that can hold its seat come first.
+    /// Among equals, those with a full or stalled disk come last.
     fn leader_order(&self, report_of: ReportOf<'_>) -> Vec<&Identity> {
         // A former voter's own log may still list it as a voter, so use the newest known voters.
         let is_known_voter = |identity: &&Identity| self.known_voters.contains(identity.id);
@@ -103,7 +111,7 @@ impl Quorum {
             let witness =
                 report_of(&identity.name).is_some_and(|report| report.profile.candidacy == Candidacy::Witness);
             let loses_seat = has_seat && seat_of(identity, report_of).is_unable();
-            (self.election.resigned.contains(&identity.name), loses_seat, witness)
+            (self.election.resigned.contains(&identity.name), loses_seat, witness, has_disk_fault(identity, report_of))
         };
         order.sort_by_key(sort_key);
         order
@@ -123,8 +131,14 @@ impl Quorum {
             let gains_seat = |first: &Identity| {
                 seat_of(&self.me, report_of).is_unable() && matches!(seat_of(first, report_of), SeatAbility::Able(_))
             };
-            let should_lead =
-                |first: &Identity| view.id.controller == first.name || self.is_resigned() || gains_seat(first);
+            let gains_disk = has_disk_fault(&self.me, report_of)
+                && first.as_ref().is_some_and(|first| !has_disk_fault(first, report_of));
+            if gains_disk {
+                self.election.handover.take_if(|(_, end)| *end + self.heartbeat * HANDOVER_PAUSE_BEATS <= now.at);
+            }
+            let should_lead = |first: &Identity| {
+                view.id.controller == first.name || self.is_resigned() || gains_seat(first) || gains_disk
+            };
             return self.hand_over(now, first.filter(|first| *first != self.me && should_lead(first)), out);
         }
         let has_grant = self.right.grant().is_some_and(|grant| grant.view == view.id);
@@ -150,7 +164,7 @@ impl Quorum {
         }
     }
 
-    /// Hands the lead over to `first`, at most once in a view. Without `first`, this node keeps the lead.
+    /// Hands the lead over to `first`, unless the hand-over of this view is set. Without `first`, this node keeps the lead.
     fn hand_over(&mut self, now: Now, first: Option<Identity>, out: Out<'_>) {
         let Some(first) = first else {
             // The best-ranked leader continues at once.

@@ -19,6 +19,8 @@ pub use history::{History, Resume};
 pub use ids::{Address, Boot, ConnId, DeviceName, Identity, NameError, Network, NodeId, NodeName, ServiceName, Slot};
 pub use loss::Loss;
 pub use networks::{Networks, Reach};
-pub use quorum::{Candidacy, ClusterUid, Epoch, Grant, Profile, SeatAbility, Suffrage, Voter, VoterPolicy, VoterSets};
+pub use quorum::{
+    Candidacy, ClusterUid, DiskFault, Epoch, Grant, Profile, SeatAbility, Suffrage, Voter, VoterPolicy, VoterSets,
+};
 pub use time::{Duration, Instant, Now, WallTime};
 pub use view::{Cause, CauseKind, Incarnation, Member, Members, Sighting, ViewId, ViewRecord};

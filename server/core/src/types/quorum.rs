@@ -185,6 +185,15 @@ pub struct Profile {
     pub http_address: String,
 }
 
+/// State of a node's disk in which another voter should lead.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub enum DiskFault {
+    /// The disk has no space for new values. A leader would refuse them for the whole cluster (D5).
+    Full,
+    /// A write does not end. A leader would go on with its heartbeats, but apply no change.
+    Stalled,
+}
+
 /// The ability of a node to hold the seat of its site. Only the primary holds it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub enum SeatAbility {

@@ -6,7 +6,8 @@ mod fencing;
 mod services;
 mod tickets;
 
-use quorate_sim::run;
+use quorate_core::{Event, types::DiskFault};
+use quorate_sim::{run, world::World};
 
 use crate::common::{S, assert_no_violation, expect, with_quorum, with_voters};
 
@@ -20,6 +21,34 @@ fn s1_all_agents_restart_while_clients_hold_locks() {
             world.start_all();
             world.run_for(S * 15);
             (0..3).for_each(|host| world.crash(host));
+        }
+        assert_no_violation(&world);
+    }
+}
+
+#[test]
+fn d5_lead_goes_to_a_voter_with_space_while_clients_hold_locks() {
+    let is_primary = |world: &World, host: usize| {
+        let host = &world.hosts[host];
+        host.node.as_ref().is_some_and(|node| node.primary_lease(host.now(world.time)).is_some())
+    };
+    let full = |is_present| Event::Disk { fault: DiskFault::Full, is_present };
+    for seed in 0..6 {
+        let mut world = with_quorum(seed, 3);
+        world.start_clients(6);
+        for round in 0..6 {
+            let with_space = (seed as usize + round) % 3;
+            (0..3).for_each(|host| world.handle(host, full(host != with_space)));
+            expect(&mut world, "D5", S * 10, |world| is_primary(world, with_space));
+            // The next view must not return the lead to its controller.
+            if round == 3 {
+                world.crash((with_space + 1) % 3);
+                world.run_for(S * 5);
+                world.start_all();
+                world.handle((with_space + 1) % 3, full(true));
+            }
+            world.run_for(S * 10);
+            assert!(is_primary(&world, with_space), "seed {seed}, round {round}");
         }
         assert_no_violation(&world);
     }

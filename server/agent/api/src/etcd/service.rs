@@ -127,6 +127,13 @@ fn api_error(caller: &Caller, failure: Failure, revision: u64) -> ApiError {
         Failure::Refused(Error::NoSpace) => {
             ApiError::LimitReached { resource: "space for the keys of etcd's clients", limit: None }
         }
-        Failure::Refused(_) => ApiError::QuorumLost,
+        Failure::Refused(Error::AccountLimit) => {
+            ApiError::LimitReached { resource: "values of the account", limit: None }
+        }
+        Failure::Refused(Error::ResponseTooLarge) => {
+            ApiError::LimitReached { resource: "memory for a response", limit: None }
+        }
+        Failure::Refused(Error::Unknown) => ApiError::QuorumLost,
+        Failure::Refused(_) => ApiError::Internal("the key space has refused a request of the agent"),
     }
 }

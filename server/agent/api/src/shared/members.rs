@@ -1,14 +1,9 @@
 //! Checks that a node in a request is a member, and selects the nodes for lists of addresses.
 
-use std::net::SocketAddr;
-
+use quorate_agent_config::is_loopback;
 use quorate_core::status::{MembershipState, NodeStatus};
 
 use super::{context::Caller, error::ApiError};
-
-fn is_loopback(address: &str) -> bool {
-    address.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_loopback())
-}
 
 impl Caller {
     /// Returns whether clients of this agent are told of a node's listener at `host:port`. A failed node stays in such a list, so that

@@ -195,6 +195,7 @@ async fn serve(state: Arc<Mutex<State>>, mut requests: mpsc::Receiver<Request>, 
             | Request::Unregister { .. }
             | Request::Tickets(_)
             | Request::Site(_)
+            | Request::Disk { .. }
             | Request::Inspect(_) => unreachable!("nothing of quorum is faked"),
             // There is no leader.
             Request::Send { .. } => {}

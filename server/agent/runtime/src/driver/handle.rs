@@ -16,7 +16,7 @@ use quorate_core::{
     quorum::{Explanation, NotRefounded, QuorumStatus},
     recovery::{ParticipantCall as RecoveryCall, ParticipantSpec, TicketRights},
     status::{NodeStatus, ViewStatus},
-    types::{ClusterUid, Epoch, NodeName},
+    types::{ClusterUid, DiskFault, Epoch, NodeName},
     wire::{Phase, SiteState},
 };
 use quorate_proto::store::v1::Author;
@@ -109,6 +109,8 @@ pub(super) enum Request {
     Tickets(TicketRights),
     /// Report the state of this seat's site.
     Site(SiteState),
+    /// Report whether the disk has a fault.
+    Disk { fault: DiskFault, is_present: bool },
     /// Leave the cluster.
     Leave,
     /// Evict a node.
@@ -270,6 +272,12 @@ impl Handle {
     pub async fn report_site(&self, state: SiteState) {
         // A seat that has stopped reports nothing.
         let _ = self.requests.send(Request::Site(state)).await;
+    }
+
+    /// Reports whether the disk has a fault, with which this node lets another voter lead.
+    pub async fn report_disk(&self, fault: DiskFault, is_present: bool) {
+        // A driver that has stopped does not lead.
+        let _ = self.requests.send(Request::Disk { fault, is_present }).await;
     }
 
     /// Returns a receiver that is notified whenever the status of recovery changes, while this node is the primary.

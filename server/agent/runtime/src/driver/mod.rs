@@ -534,6 +534,7 @@ impl<T: Connections> Driver<T> {
             }
             Request::Tickets(tickets) => self.hold_tickets(tickets),
             Request::Site(state) => self.handle(Event::Command(Command::Site(state))),
+            Request::Disk { fault, is_present } => self.handle(Event::Disk { fault, is_present }),
             Request::Leave => {
                 self.departure.send_replace(Departure::Leaving);
                 self.handle(Event::Command(Command::Leave));

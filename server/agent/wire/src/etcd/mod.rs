@@ -33,7 +33,10 @@ pub fn change(change: &pb::EtcdChange) -> Option<ChangeKind> {
     Some(match change.kind.as_ref()? {
         Kind::Txn(bytes) => ChangeKind::Txn(encoded_txn(bytes)?),
         Kind::Grant(grant) => ChangeKind::Grant { id: grant.id, seconds: grant.seconds.min(MAX_LEASE_SECONDS) },
-        Kind::Revoke(id) => ChangeKind::Revoke(*id),
+        Kind::Revoke(revoke) => ChangeKind::Revoke {
+            id: revoke.id,
+            checked: Some(revoke.checked_revision).filter(|revision| *revision > 0),
+        },
         Kind::Compact(revision) => ChangeKind::Compact(*revision),
         Kind::ImportBatch(bytes) => ChangeKind::Import(import(ImportEtcdKeysRequest::decode(&**bytes).ok()?).ok()?),
     })

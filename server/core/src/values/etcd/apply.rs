@@ -32,7 +32,8 @@ impl Machine {
             _ if writer.head.is_incomplete => Some(Error::Incomplete),
             ChangeKind::Txn(txn) => writer.run(txn, change, entry)?,
             ChangeKind::Grant { id, seconds } => writer.grant(*id, *seconds, change, entry)?,
-            ChangeKind::Revoke(id) => match Lease::get(writer.tables, *id, change.lease_user())? {
+            ChangeKind::Revoke { id, checked } => match Lease::get(writer.tables, *id, change.lease_user())? {
+                Some(_) if writer.has_unchecked_key(*id, *checked, change.account())? => Some(Error::LeaseChanged),
                 Some(lease) => writer.revoke(*id, &lease).map(|()| None)?,
                 None => Some(Error::LeaseNotFound),
             },
@@ -236,6 +237,19 @@ impl<'a> Writer<'a> {
         self.machine.accounts.add(&lease.owner, 0);
         self.machine.schedule.iter_mut().for_each(|schedule| schedule.etcd.leases.add(id.cast_unsigned(), lease.ttl()));
         self.tables.insert(Table::KeyLeases, &leases::row_key(id, &[]), &lease.encode())
+    }
+
+    /// Returns whether another account has written a key of a lease after the revision `checked` (A2).
+    fn has_unchecked_key(&self, id: i64, checked: Option<u64>, account: &str) -> Result<bool> {
+        let Some(checked) = checked else { return Ok(false) };
+        let mut keys = LeaseKeys::new(id);
+        while let Some(key) = keys.next(self.tables)? {
+            let record = Record::get(self.tables, Table::Keys, &key)?;
+            if record.is_some_and(|record| record.meta.modified > checked && record.writer != account.as_bytes()) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     pub fn revoke(&mut self, id: i64, lease: &Lease) -> Result<()> {

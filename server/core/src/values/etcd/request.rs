@@ -152,8 +152,13 @@ pub enum ChangeKind {
         /// Its time to live in seconds.
         seconds: u64,
     },
-    /// Ends the lease with this id, and deletes its keys.
-    Revoke(i64),
+    /// Ends a lease, and deletes its keys.
+    Revoke {
+        /// Its id.
+        id: i64,
+        /// The revision at which the writer was allowed to delete all its keys; none if it may delete any key.
+        checked: Option<u64>,
+    },
     /// Ends the access to revisions before this one.
     Compact(u64),
     /// Stores keys of another cluster.
@@ -210,6 +215,8 @@ pub enum Error {
     InvalidCompare = 17,
     /// An import lacks its last batch.
     Incomplete = 18,
+    /// Another account has written a key of the lease since the writer's access was checked.
+    LeaseChanged = 19,
 }
 
 impl Error {
@@ -220,7 +227,8 @@ impl Error {
         let invalid =
             [EmptyKey, KeyNotFound, ValueProvided, LeaseProvided, TooManyOperations, DuplicateKey, InvalidSort];
         let refused = [Compacted, FutureRevision, NoSpace, LeaseNotFound, LeaseExists, AccountLimit, ImportConflict];
-        let mut all = invalid.into_iter().chain(refused).chain([ResponseTooLarge, InvalidCompare, Incomplete]);
+        let mut all =
+            invalid.into_iter().chain(refused).chain([ResponseTooLarge, InvalidCompare, Incomplete, LeaseChanged]);
         all.find(|error| *error as u32 == number).unwrap_or(Unknown)
     }
 }
@@ -259,7 +267,7 @@ impl ChangeKind {
             Self::Txn(txn) => txn.any(&|operation| matches!(operation, Operation::Put(_))),
             Self::Grant { .. } => true,
             Self::Import(import) => !import.keys.is_empty() || !import.leases.is_empty(),
-            Self::Revoke(_) | Self::Compact(_) => false,
+            Self::Revoke { .. } | Self::Compact(_) => false,
         }
     }
 
@@ -275,7 +283,7 @@ impl ChangeKind {
         match self {
             Self::Txn(txn) => !txn.compare.iter().any(|compare| is_wide(&compare.range)) && !txn.any(&is_long),
             Self::Grant { .. } | Self::Compact(_) => true,
-            Self::Revoke(_) | Self::Import(_) => false,
+            Self::Revoke { .. } | Self::Import(_) => false,
         }
     }
 }

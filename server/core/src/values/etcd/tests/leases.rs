@@ -7,6 +7,15 @@ fn grant(id: i64, seconds: u64) -> ChangeKind {
     ChangeKind::Grant { id, seconds }
 }
 
+fn revoke(checked: Option<u64>) -> ChangeKind {
+    ChangeKind::Revoke { id: 1, checked }
+}
+
+fn by(account: &str, kind: ChangeKind) -> Change {
+    let writer = Some((account.into(), AccountLimits::default()));
+    Change { kind, writer, is_restricted: account != "root", is_disk_full: false }
+}
+
 #[test]
 fn d6_lease_expires_in_one_revision_unless_renewed() {
     let mut store = Store::default();
@@ -30,7 +39,7 @@ fn d6_late_expiry_spares_a_new_lease_with_the_same_id() {
     let mut store = Store::default();
     store.apply(grant(1, 2)).unwrap();
     let etcd = Some(Cleanup { leases: [1].into(), index: store.machine.usage().applied, ..Cleanup::default() });
-    store.apply(ChangeKind::Revoke(1)).unwrap();
+    store.apply(revoke(None)).unwrap();
     store.apply(grant(1, 60)).unwrap();
     store.run(Command::Cleanup(&crate::values::Cleanup { etcd, ..<_>::default() }));
     assert_eq!(store.head().leases, 1);
@@ -39,15 +48,24 @@ fn d6_late_expiry_spares_a_new_lease_with_the_same_id() {
 #[test]
 fn a15_restricted_account_uses_only_its_own_leases() {
     let mut store = Store::default();
-    let by = |account: &str, kind| {
-        let writer = Some((account.into(), AccountLimits::default()));
-        Change { kind, writer, is_restricted: account != "root", is_disk_full: false }
-    };
     store.change(&by("db", grant(1, 60))).unwrap();
-    assert_eq!(store.change(&by("web", ChangeKind::Revoke(1))), Err(Error::LeaseNotFound));
+    assert_eq!(store.change(&by("web", revoke(None))), Err(Error::LeaseNotFound));
     assert_eq!(store.change(&by("web", ChangeKind::Txn(put("a", b"", 1).into()))), Err(Error::LeaseNotFound));
     assert_eq!(["db", "web"].map(|name| store.reader().leases(LeaseUser::Account(name)).unwrap().len()), [1, 0]);
-    assert!(store.change(&by("root", ChangeKind::Revoke(1))).is_ok());
+    assert!(store.change(&by("root", revoke(None))).is_ok());
+}
+
+#[test]
+fn a2_revocation_deletes_no_key_that_another_account_has_added_since_the_check() {
+    let mut store = Store::default();
+    store.change(&by("db", grant(1, 60))).unwrap();
+    let first_check = Some(store.head().revision);
+    let write = |account, key| by(account, ChangeKind::Txn(put(key, b"", 1).into()));
+    let second_check = Some(store.change(&write("root", "protected")).unwrap().revision);
+    store.change(&write("db", "own")).unwrap();
+    assert_eq!(store.change(&by("db", revoke(first_check))), Err(Error::LeaseChanged));
+    assert_eq!(store.names(), ["own", "protected"]);
+    assert_eq!(store.change(&by("db", revoke(second_check))).unwrap().changed, 2);
 }
 
 #[test]

@@ -19,6 +19,17 @@ fn refused_transaction_writes_nothing() {
 }
 
 #[test]
+fn k1_write_keeps_the_value_of_a_key_that_its_transaction_has_deleted() {
+    let mut store = Store::default();
+    let value = [7; 5000];
+    store.write(put("a", &value, 0)).unwrap();
+    let keeps = Operation::Put(Put { key: "a".into(), value: None, lease: Some(0), with_previous: false });
+    store.apply(ChangeKind::Txn(Txn { success: vec![delete_all(), keeps], ..Txn::default() })).unwrap();
+    let expected = KeyValue { key: "a".into(), value: value.into(), created: 3, modified: 3, version: 1, lease: 0 };
+    assert_eq!((store.all_at(0), store.head().count), (Ok(vec![expected]), 1));
+}
+
+#[test]
 fn key_may_be_set_in_both_branches_but_not_twice_in_one() {
     let check = |success| Txn { success, ..Txn::default() }.check_duplicates();
     let either =
