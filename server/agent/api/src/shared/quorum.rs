@@ -50,7 +50,9 @@ fn describe_reason(lack: &NoQuorumReason) -> (QuorumReason, String) {
     match lack {
         NoQuorumReason::Leaving => (QuorumReason::Leaving, "this node is leaving the cluster".into()),
         NoQuorumReason::Unformed { expected: 0 } => {
-            (QuorumReason::NotFormed, "the cluster was never formed: set quorum.bootstrap_expect on all nodes to the number of nodes, and restart the agents".into())
+            let text = "the cluster was never formed, or this node has not reached it: check discovery.seeds and the network; only \
+                        for a new cluster, set quorum.bootstrap_expect on all nodes to the number of nodes, and restart the agents";
+            (QuorumReason::NotFormed, text.into())
         }
         NoQuorumReason::Unformed { expected } => {
             let text = format!("the cluster was never formed: {expected} nodes that may vote must first be in one view");
