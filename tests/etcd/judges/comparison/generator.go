@@ -236,11 +236,16 @@ func eachOperation(request *pb.TxnRequest, visit func(*pb.RequestOp)) {
 // avoidCrash changes puts that keep the value or the lease of a key that their transaction may delete. etcd's check for overlaps
 // misses some of those, and its server then reads a record that no longer exists.
 func avoidCrash(request *pb.TxnRequest) {
+	eachOverlap(request, func(put *pb.PutRequest) { put.IgnoreValue, put.IgnoreLease = false, false })
+}
+
+// eachOverlap visits the puts of keys that their transaction may also delete.
+func eachOverlap(request *pb.TxnRequest, visit func(*pb.PutRequest)) {
 	eachOperation(request, func(first *pb.RequestOp) {
 		eachOperation(request, func(second *pb.RequestOp) {
 			if deletion, put := first.GetRequestDeleteRange(), second.GetRequestPut(); deletion != nil && put != nil &&
 				contains(deletion.Key, deletion.RangeEnd, put.Key) {
-				put.IgnoreValue, put.IgnoreLease = false, false
+				visit(put)
 			}
 		})
 	})

@@ -38,6 +38,8 @@ type round struct {
 	servers both[*cluster.Member]
 	trace   io.Writer
 	watches *watchStreams
+	// overlaps has the revisions that may have put and deleted one key.
+	overlaps map[int64]bool
 
 	answers, failures, jsonAnswers, events, differences int
 }
@@ -46,7 +48,8 @@ type round struct {
 type abort struct{ error }
 
 func newRound(ctx context.Context, seed uint64, servers both[*cluster.Member], trace io.Writer) *round {
-	return &round{generator: generator{Rand: rand.New(rand.NewPCG(seed, 0)), revision: 1}, ctx: ctx, servers: servers, trace: trace}
+	g := generator{Rand: rand.New(rand.NewPCG(seed, 0)), revision: 1}
+	return &round{generator: g, ctx: ctx, servers: servers, trace: trace, overlaps: map[int64]bool{}}
 }
 
 func (r *round) run(steps int) (err error) {
@@ -112,6 +115,10 @@ func (r *round) step() {
 func (r *round) compact() {
 	r.compareEvents(r.watches)
 	request := &pb.CompactionRequest{Revision: r.someRevision(), Physical: r.percent(50)}
+	// At such a revision, etcd's compaction drops the put: a watch misses it (seed 366352072), or a read ends etcd (366352076).
+	for r.overlaps[request.Revision] {
+		request.Revision--
+	}
 	if r.call(request).response != nil {
 		r.compacted = request.Revision
 	}
@@ -204,6 +211,9 @@ func (r *round) finish(e exchange) answer {
 	r.compare(e, answers)
 	if response, ok := answers[etcdSide].response.(hasHeader); ok {
 		r.revision = max(r.revision, response.GetHeader().GetRevision())
+	}
+	if request, ok := e.request.(*pb.TxnRequest); ok {
+		eachOverlap(request, func(*pb.PutRequest) { r.overlaps[r.revision] = true })
 	}
 	return answers[etcdSide]
 }

@@ -55,16 +55,21 @@ fn describe_reason(lack: &NoQuorumReason) -> (QuorumReason, String) {
             (QuorumReason::NotFormed, text.into())
         }
         NoQuorumReason::Unformed { expected } => {
-            let text = format!("the cluster was never formed: {expected} nodes that may vote must first be in one view");
+            let text =
+                format!("the cluster was never formed: {expected} nodes that may vote must first be in one view");
             (QuorumReason::NotFormed, text)
         }
         NoQuorumReason::Transition => (QuorumReason::Transition, "the members are agreeing on a new view".into()),
-        NoQuorumReason::Minority { missing, for_good: true } => (QuorumReason::Minority, permanent_loss_advice(missing)),
+        NoQuorumReason::Minority { missing, for_good: true } => {
+            (QuorumReason::Minority, permanent_loss_advice(missing))
+        }
         NoQuorumReason::Minority { missing, for_good: false } => {
             let names: Vec<_> = missing.iter().map(NodeName::as_str).collect();
             (QuorumReason::Minority, format!("too few voters are in the view; missing: {}", names.join(", ")))
         }
-        NoQuorumReason::Pending | NoQuorumReason::Renewing => (QuorumReason::Pending, "waiting for the voters to grant quorum".into()),
+        NoQuorumReason::Pending | NoQuorumReason::Renewing => {
+            (QuorumReason::Pending, "waiting for the voters to grant quorum".into())
+        }
     }
 }
 

@@ -109,3 +109,21 @@ fn d5_full_disk_frees_the_history_and_large_deletion_adds_little() {
     }
     assert_eq!(store.head().history_bytes, 0);
 }
+
+#[test]
+fn k2_compaction_keeps_both_changes_of_a_key_in_its_own_revision() {
+    for (success, names) in
+        [([put("a", b"new", 0), delete_all()], [].as_slice()), ([delete_all(), put("a", b"new", 0)], &["a"])]
+    {
+        let mut store = Store::default();
+        store.write(put("a", b"old", 0)).unwrap();
+        store
+            .apply(ChangeKind::Txn(Txn { compare: Vec::new(), success: success.into(), failure: Vec::new() }))
+            .unwrap();
+        store.apply(ChangeKind::Compact(3)).unwrap();
+        store.pass(11_000);
+        assert_eq!(store.names(), names);
+        assert!(store.all_at(3).unwrap().iter().all(|key| key.value == b"new"));
+        assert!(matches!(store.events_from(3), Events::Batch { events, next: 4 } if events.len() == 2));
+    }
+}
