@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, fs, path::PathBuf};
 use crate::{
     agent::Agent,
     cli::Cli,
+    process::kill_with_variable,
     services::ServiceFixture,
     sites::{LEVEL, Sites},
     wait::{MAX_WAIT, wait_for},
@@ -19,7 +20,20 @@ pub struct TicketService {
     fixture: ServiceFixture,
 }
 
+impl Drop for TicketService {
+    /// Ends the runners of resources, which would repeat a failed stop for ever.
+    fn drop(&mut self) {
+        kill_with_variable(self.ocf_variable());
+    }
+}
+
 impl TicketService {
+    /// Returns the entry of the environment with which an agent finds resource agents in the folder `ocf`.
+    #[must_use]
+    pub fn ocf_variable(&self) -> String {
+        format!("OCF_ROOT={}", self.file("ocf").display())
+    }
+
     /// A file of the folder.
     #[must_use]
     pub fn file(&self, name: &str) -> PathBuf {

@@ -36,7 +36,7 @@ async fn h10_ticket_waits_for_the_process_of_a_removed_service() {
 
 /// Runs the shop in berlin with a resource that fails to stop. Returns the file that stands for the active resource.
 async fn open_with_failing_stop(sites: &mut Sites, shop: &TicketService) -> PathBuf {
-    let (root, file) = (shop.file("ocf"), shop.file("ocf/resource.d/test/Disk"));
+    let file = shop.file("ocf/resource.d/test/Disk");
     fs::create_dir_all(file.parent().unwrap()).unwrap();
     let script =
         "#!/bin/sh\ncase $1 in start) touch $0.on;; stop) test ! -e $0.on;; monitor) test -e $0.on || exit 7;; esac\n";
@@ -44,7 +44,7 @@ async fn open_with_failing_stop(sites: &mut Sites, shop: &TicketService) -> Path
     fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).unwrap();
     let agent = sites.site_mut("berlin").agent_mut("n1");
     agent.sigkill();
-    agent.spec_mut().launcher = vec!["env".to_owned(), format!("OCF_ROOT={}", root.display())];
+    agent.spec_mut().launcher = vec!["env".to_owned(), shop.ocf_variable()];
     agent.restart();
     sites.quorum().await;
     let resource = "[services.disk]\nticket = 'shop'\nocf.agent = 'test:Disk'\n";
