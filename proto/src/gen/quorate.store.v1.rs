@@ -1104,6 +1104,9 @@ pub struct EtcdStatus {
     /// Number of leases.
     #[prost(uint64, tag = "7")]
     pub leases: u64,
+    /// True while an import lacks its last batch.
+    #[prost(bool, tag = "8")]
+    pub incomplete: bool,
 }
 impl ::prost::Name for EtcdStatus {
     const NAME: &'static str = "EtcdStatus";
@@ -1813,6 +1816,12 @@ pub struct BackupValues {
     /// CRC-32 of all pieces in order.
     #[prost(uint32, tag = "2")]
     pub checksum: u32,
+    /// Number of leases of etcd's clients.
+    #[prost(uint64, tag = "3")]
+    pub etcd_lease_count: u64,
+    /// True if a copy of etcd's keys lacked its end.
+    #[prost(bool, tag = "4")]
+    pub etcd_copy_incomplete: bool,
 }
 impl ::prost::Name for BackupValues {
     const NAME: &'static str = "BackupValues";

@@ -19142,7 +19142,8 @@ pub struct RestoreResponse {
     /// The services with a promoted role that the restore disables, since their data may have moved to other nodes after the backup.
     #[prost(string, repeated, tag = "10")]
     pub disabled_services: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// Number of leases that etcd's clients had before the restore. Such clients may still run, and the restore takes their locks away.
+    /// Number of leases that etcd's clients had before the restore, or in the backup if that is higher. Such clients may still run, and
+    /// the restore takes their locks away.
     #[prost(uint64, tag = "11")]
     pub etcd_lease_count: u64,
 }

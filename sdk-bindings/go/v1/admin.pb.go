@@ -1212,7 +1212,8 @@ type RestoreResponse struct {
 	VoterPolicyDiffers bool `protobuf:"varint,9,opt,name=voter_policy_differs,json=voterPolicyDiffers,proto3" json:"voter_policy_differs,omitempty"`
 	// The services with a promoted role that the restore disables, since their data may have moved to other nodes after the backup.
 	DisabledServices []string `protobuf:"bytes,10,rep,name=disabled_services,json=disabledServices,proto3" json:"disabled_services,omitempty"`
-	// Number of leases that etcd's clients had before the restore. Such clients may still run, and the restore takes their locks away.
+	// Number of leases that etcd's clients had before the restore, or in the backup if that is higher. Such clients may still run, and
+	// the restore takes their locks away.
 	EtcdLeaseCount uint64 `protobuf:"varint,11,opt,name=etcd_lease_count,json=etcdLeaseCount,proto3" json:"etcd_lease_count,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache

@@ -68,6 +68,10 @@ pub struct Summary {
     pub revision: Option<u64>,
     /// Whether the agent could not confirm that its copy was current.
     pub stale: bool,
+    /// Number of leases of etcd's clients.
+    pub etcd_lease_count: u64,
+    /// Whether the backup was made during a copy of etcd's keys, and has only a part of them.
+    pub etcd_copy_incomplete: bool,
 }
 
 /// Encodes the head.

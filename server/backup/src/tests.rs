@@ -5,7 +5,11 @@ use super::*;
 /// Returns the head, the marker, two blocks with one value each, and the end.
 fn parts(announces_values: bool) -> Vec<Vec<u8>> {
     let pieces = [b"a", b"b"].map(|key| [b"v".as_slice(), &1_u64.to_le_bytes(), key, &[0; 8]].concat());
-    let values = announces_values.then(|| BackupValues { revision: 9, checksum: crc32fast::hash(&pieces.concat()) });
+    let values = announces_values.then(|| BackupValues {
+        revision: 9,
+        checksum: crc32fast::hash(&pieces.concat()),
+        ..<_>::default()
+    });
     let head = encode_head(&Backup { cluster_uid: vec![7; 16], values, ..Backup::default() });
     vec![head, VALUES_MARKER.to_vec(), encode_block(&pieces[0]), encode_block(&pieces[1]), encode_block(&[])]
 }

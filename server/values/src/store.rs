@@ -215,8 +215,8 @@ impl Store {
     /// Returns a snapshot of the values.
     pub fn view(&self) -> io::Result<View> {
         self.with_file(|file| {
-            let revision = file.machine.usage().revision;
-            Ok(View { tables: file.read()?, revision, store: self.clone(), _database: file.database.clone() })
+            let Usage { revision, etcd, .. } = file.machine.usage();
+            Ok(View { tables: file.read()?, revision, etcd, store: self.clone(), _database: file.database.clone() })
         })
     }
 

@@ -14,6 +14,7 @@ use crate::{Store, tables::ReadTables};
 pub struct View {
     pub(crate) tables: ReadTables,
     pub(crate) revision: u64,
+    pub(crate) etcd: etcd::Head,
     pub(crate) store: Store,
     /// Keeps the file open, and keeps it from being compacted.
     pub(crate) _database: Arc<Database>,
@@ -28,6 +29,12 @@ impl View {
     #[must_use]
     pub fn revision(&self) -> u64 {
         self.revision
+    }
+
+    /// Returns the counters of the keys of etcd's clients.
+    #[must_use]
+    pub fn etcd(&self) -> etcd::Head {
+        self.etcd
     }
 
     /// Reads a value.

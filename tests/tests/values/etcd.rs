@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate::{Attempt, Safety, v1};
 use quorate_proto::etcd::{
     etcdserverpb::{self as pb, cluster_client::ClusterClient, watch_request::RequestUnion},
     v3lockpb::{LockRequest, UnlockRequest, lock_client::LockClient},
@@ -9,7 +10,7 @@ use quorate_proto::etcd::{
 use quorate_tests::{
     BrokenDisk, Cluster, MAX_WAIT, Plan,
     etcd::{Etcd, under, with_listeners},
-    services::LONG_TIMEOUTS,
+    services::{self, LONG_TIMEOUTS, ServiceFixture},
     wait_for, wait_until,
     web::http,
 };
@@ -93,8 +94,68 @@ async fn d3_d4_restore_brings_the_keys_back_and_ends_watches() {
 
     let lost = etcd.put("/b", b"", 0).await.unwrap();
     wipe_and_restart_all(&mut cluster).await;
-    client.restore(&backup, Some(&uid), false).await.unwrap();
+    assert_eq!(client.restore(&backup, Some(&uid), false).await.unwrap().etcd_lease_count, 1);
     assert!(etcd.all().await == keys && etcd.put("/b", b"", keys[0].lease).await.unwrap() > lost);
+    let renewal = etcd.post("/v3/lease/keepalive", "", &format!(r#"{{"ID": "{}"}}"#, keys[0].lease)).await;
+    assert!(renewal.contains(r#""ID""#) && !renewal.contains("TTL"), "{renewal}");
+}
+
+#[tokio::test]
+async fn incomplete_copy_fails_the_health_check_and_marks_backups() {
+    let (cluster, etcd) = start(1).await;
+    let batch = v1::ImportEtcdKeysRequest { source_revision: 5, more: true, ..<_>::default() };
+    let import = |attempt: Attempt| {
+        let request = attempt.request(batch.clone());
+        async move { attempt.etcd().import_etcd_keys(request).await }
+    };
+    client(&cluster).call(Safety::AtMostOnce, import).await.unwrap();
+    for path in ["GET /health", "GET /readyz"] {
+        let response = http(&etcd.address, path, &[]).await;
+        assert!(response.contains("503") && response.contains("is incomplete"), "{response}");
+    }
+    let (cli, folder) = (cluster.cli(&["n1"]), tempfile::tempdir().unwrap());
+    let file = folder.path().join("backup").display().to_string();
+    for command in [["backup", "--force", &file], ["backup", "--verify", &file], ["restore", "--yes", &file]] {
+        cli.run(&command).await.assert_exit(0, "an incomplete copy of etcd's keys");
+    }
+}
+
+#[tokio::test]
+async fn leaving_agent_lets_streams_resume_and_removes_its_waiters() {
+    let (mut cluster, etcd) = start(3).await;
+    let (fixture, other) = (ServiceFixture::default(), Etcd::at(cluster.agent("n2")));
+    // The service holds the departure back until the test has seen the queue.
+    let (log, gate) = (fixture.file("log"), fixture.file("gate"));
+    let script = format!("trap '' TERM; echo start >> {log}; until [ -e {gate} ]; do sleep 0.05; done");
+    let slow = v1::Service { placement: fixture.everywhere("slow").placement, ..fixture.script("slow", &script) };
+    services::apply(cluster.agent("n1"), vec![slow]).await.unwrap();
+    fixture.wait_for_lines(3).await;
+    let mut stub = LockClient::new(etcd.channel.clone());
+    let request = async || LockRequest { name: "lock".into(), lease: etcd.grant(3600).await.unwrap() };
+    stub.lock(request().await).await.unwrap();
+    let second = request().await;
+    let waiter = tokio::spawn(async move { stub.lock(second).await });
+    let has_waiters = async |count| other.range(under("lock/")).await.is_ok_and(|queue| queue.count == count);
+    wait_until("a waiter", async || has_waiters(2).await).await;
+
+    // The renewals go on until the agent has left, and so meet the time in which it has no quorum.
+    let strict = etcd.clone().with("hasleader", "true");
+    let renewals = futures_util::stream::repeat(pb::LeaseKeepAliveRequest { id: etcd.grant(3600).await.unwrap() });
+    let mut renewals = strict.leases().lease_keep_alive(strict.request(renewals)).await.unwrap().into_inner();
+    let (mut watch, _) = strict.watch("/", 0).await.unwrap();
+    cluster.agent("n1").sigterm();
+    assert_eq!(waiter.await.unwrap().unwrap_err().message(), "etcdserver: server stopped");
+    wait_until("the end of the waiter", async || has_waiters(1).await).await;
+    std::fs::write(gate, "").unwrap();
+    let renewal_error = loop {
+        if let Err(error) = renewals.message().await {
+            break error;
+        }
+    };
+    for error in [renewal_error, watch.next().await.unwrap_err()] {
+        assert_ne!(error.message(), "etcdserver: no leader", "Go's client gives up after this error");
+    }
+    assert!(cluster.agent_mut("n1").exit().await.success());
 }
 
 #[tokio::test]

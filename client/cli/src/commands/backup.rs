@@ -58,15 +58,23 @@ fn check_replacement(path: &Path, stale: &Summary) -> Result<(), Failure> {
 pub fn verify(mut out: Output, path: &Path) -> Result<(), Failure> {
     let file = files::open(path).map_err(|error| unusable(path, error))?;
     let summary = quorate_backup::verify(file).map_err(|error| unusable(path, error))?;
-    if summary.stale {
-        out.warn("stale_backup", text::STALE_WARNING);
-    }
+    warn_of_gaps(&out, &summary);
     if summary.value_count.is_none() {
         // The released key names the effect: a restore of a backup without values keeps the cluster's values.
         out.warn("values_kept", text::NO_VALUES_WARNING);
     }
     let verified = json::VerifiedBackup::from(summary);
     Ok(out.show(&verified, |_| text::verify_result(&verified))?)
+}
+
+/// Warns of the data that a backup may lack.
+pub fn warn_of_gaps(out: &Output, summary: &Summary) {
+    if summary.stale {
+        out.warn("stale_backup", text::STALE_WARNING);
+    }
+    if summary.etcd_copy_incomplete {
+        out.warn("etcd_copy_incomplete", text::INCOMPLETE_COPY_WARNING);
+    }
 }
 
 async fn download(client: &Client, mut file: &File, out: &Output) -> Result<WrittenBackup, Failure> {
@@ -94,16 +102,16 @@ async fn copy_chunks(mut reader: BackupReader, file: &File, out: &Output) -> Res
         file.flush().await?;
     }
     let stale = match decoder.and_then(Decoder::finish) {
-        Ok(summary) => summary.stale.then_some(summary),
+        Ok(summary) => {
+            warn_of_gaps(out, &summary);
+            summary.stale.then_some(summary)
+        }
         Err(error @ FormatError::Newer { .. }) => {
             out.warn("unverified", &format!("the backup was not verified: {error}"));
             None
         }
         Err(error) => return Err(Failure::BadBackup(error)),
     };
-    if stale.is_some() {
-        out.warn("stale_backup", text::STALE_WARNING);
-    }
     Ok(WrittenBackup { bytes: reader.total_bytes(), stale })
 }
 

@@ -35,9 +35,7 @@ pub async fn run(mut app: App, args: RestoreArgs) -> Result<(), Failure> {
         Ok(summary) => {
             // Agents before 0.4.0 do not set this field.
             response.values_kept |= summary.value_count.is_none();
-            if summary.stale {
-                app.out.warn("stale_backup", text::STALE_WARNING);
-            }
+            super::backup::warn_of_gaps(&app.out, &summary);
         }
         Err(error @ quorate_backup::Error::Damaged(_)) => return Err(unusable(&args.file, error)),
         Err(_) => {}

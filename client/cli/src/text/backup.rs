@@ -8,6 +8,9 @@ use crate::json::VerifiedBackup;
 /// Warning about a backup of an agent that was cut off.
 pub const STALE_WARNING: &str = "the backup is stale: its agent could not confirm with a quorum that it had the latest changes. \
     If most voters are lost, force-new-cluster keeps more than a restore of this file";
+/// Warning about a backup that was made during a copy of etcd's keys.
+pub const INCOMPLETE_COPY_WARNING: &str = "the backup has an incomplete copy of etcd's keys, which clients of etcd cannot use; \
+    finish the copy, and make another backup";
 /// Warning about a restore that may change the voters.
 pub const VOTER_POLICY_WARNING: &str = "this backup chooses voters differently than the cluster does now, so a restore may leave \
     fewer copies of the data; check `quorate voters` afterwards";

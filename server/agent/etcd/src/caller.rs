@@ -11,6 +11,7 @@ use hyper::{
 use quorate_agent_access::{AccessError, Method, Permit};
 use quorate_agent_api::{ApiError, Caller, Context};
 use quorate_agent_transport::SocketInfo;
+use quorate_core::{NotReady, Readiness};
 use quorate_proto::etcd::etcdserverpb::ResponseHeader;
 use siphasher::sip::SipHasher13;
 use tokio::time::timeout;
@@ -46,7 +47,7 @@ impl Server {
         let headers = metadata.into_headers();
         let requires_leader = headers.get("hasleader").is_some_and(|value| value == "true");
         if requires_leader && self.context.handle.readiness().is_cut_off {
-            return Err(Status::unavailable(NO_LEADER));
+            return Err(no_leader(&self.context));
         }
         let token = headers.get("token").or(headers.get(AUTHORIZATION)).and_then(|token| token.to_str().ok());
         let permit =
@@ -68,6 +69,15 @@ impl Server {
         let method = Method::of_etcd(method).ok_or(ApiError::Internal("the method declares no right"))?;
         Ok(Permit::issue(self.context.gate.clone(), method, (&headers, extensions), false).await?)
     }
+}
+
+/// Returns the error of an agent that reaches no leader. If the agent is leaving, the others may have one.
+fn no_leader(context: &Context) -> Status {
+    if is_leaving(&context.handle.readiness()) { status(ApiError::Stopping) } else { Status::unavailable(NO_LEADER) }
+}
+
+fn is_leaving(readiness: &Readiness) -> bool {
+    readiness.not_ready == Some(NotReady::Leaving)
 }
 
 fn unhealthy() -> Status {
@@ -117,8 +127,16 @@ impl Call {
     /// Returns the error for a stream. Go's client gives up after `no leader`, so only a client that asks for that error gets it.
     /// After the other one, clients resume at any of their endpoints.
     fn resumable(&self, error: Status) -> Status {
-        let is_replaced = error.message() == NO_LEADER && !self.requires_leader;
-        if is_replaced { unhealthy() } else { error }
+        match error.message() {
+            NO_LEADER if self.requires_leader => no_leader(&self.caller),
+            NO_LEADER => unhealthy(),
+            _ => error,
+        }
+    }
+
+    /// Waits until the agent begins to leave the cluster. It then keeps quorum while it hands its work over.
+    pub async fn departure(&self) {
+        drop(self.caller.handle.watch_readiness().wait_for(is_leaving).await);
     }
 
     /// Waits until the call must end, and returns its error. etcd would leave a client without `hasleader` at a member that is cut off.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_agent_access::AccessError;
-use quorate_agent_api::{ApiError, Caller};
+use quorate_agent_api::{ApiError, Caller, etcd::INCOMPLETE};
 use quorate_agent_services::keys;
 use quorate_core::{
     access::{AccessMode, KeyError},
@@ -82,11 +82,12 @@ impl Maintenance for Server {
         let (known, handle) = (self.known_status().await, &self.context.handle);
         let leader = handle.quorum().await.map_err(|error| status(ApiError::from(error)))?.leader;
         let leader = leader.filter(|_| !handle.readiness().is_cut_off);
+        let errors = [leader.is_none().then_some(NO_LEADER), known.incomplete.then_some(INCOMPLETE)];
         Ok(Response::new(pb::StatusResponse {
             header: call.header(known.revision),
             version: VERSION.into(),
             db_size: (known.quota_bytes + known.history_bytes).cast_signed(),
-            errors: leader.is_none().then(|| NO_LEADER.into()).into_iter().collect(),
+            errors: errors.into_iter().flatten().map(Into::into).collect(),
             leader: leader.map_or(0, |name| id_of(name.as_str().as_bytes())),
             raft_index: known.index,
             raft_term: known.term,

@@ -172,6 +172,8 @@ impl Server {
             tokio::select! {
                 deletion = deletion => drop(deletion?),
                 error = call.end() => return Err(error),
+                // Later, the agent could no longer remove the key.
+                () = call.departure() => return Err(status(ApiError::Stopping)),
             }
         }
     }

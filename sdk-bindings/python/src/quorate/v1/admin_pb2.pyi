@@ -635,7 +635,9 @@ class RestoreResponse(_message.Message):
     voter_policy_differs: _builtins.bool
     """True if the backup chooses voters differently than the cluster did before the restore. The cluster then changes its voters to match."""
     etcd_lease_count: _builtins.int
-    """Number of leases that etcd's clients had before the restore. Such clients may still run, and the restore takes their locks away."""
+    """Number of leases that etcd's clients had before the restore, or in the backup if that is higher. Such clients may still run, and
+    the restore takes their locks away.
+    """
     @_builtins.property
     def header(self) -> _common_pb2.ResponseHeader:
         """Cluster state that this response reflects."""

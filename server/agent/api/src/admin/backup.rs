@@ -64,7 +64,10 @@ pub async fn backup(
         program: caller.info.version.to_owned(),
         database,
     };
-    let head = [backup::write(&backup, BackupValues { revision, checksum }, stale).as_slice(), VALUES_MARKER].concat();
+    let etcd = view.as_deref().map(View::etcd).unwrap_or_default();
+    let values =
+        BackupValues { revision, checksum, etcd_lease_count: etcd.leases, etcd_copy_incomplete: etcd.is_incomplete };
+    let head = [backup::write(&backup, values, stale).as_slice(), VALUES_MARKER].concat();
     let total_bytes = (head.len() + size) as u64;
     let blocks = pieces(view).chain([Ok(Vec::new())]).map(|piece| piece.map(|piece| encode_block(&piece)));
     let parts = stream::iter([Ok(head)]).chain(stream::unfold(blocks, |mut blocks| async {

@@ -117,10 +117,12 @@ impl Restore {
                 staging.add(piece).await?;
             }
         }
-        let values = self.decoder.finish().map_err(bad_backup)?.value_count;
+        let summary = self.decoder.finish().map_err(bad_backup)?;
+        let values = summary.value_count;
         let voter_policy_differs = caller.handle.quorum().await.map_err(ApiError::from)?.policy != rules.policy;
         with_deadline(STATUS_TIMEOUT, caller.read_keys_locally::<()>(etcd_request::Kind::Status(true))).await;
-        let etcd_lease_count = if values.is_some() { caller.etcd_status().leases } else { 0 };
+        let etcd_lease_count =
+            if values.is_some() { caller.etcd_status().leases.max(summary.etcd_lease_count) } else { 0 };
         if self.dry_run {
             check_space(caller, bytes).await?;
         } else {

@@ -14,7 +14,7 @@ use hyper::{
     header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue},
     http::uri::PathAndQuery,
 };
-use quorate_agent_api::{ApiService, Caller, Context, RequestLimitLayer};
+use quorate_agent_api::{ApiService, Caller, Context, RequestLimitLayer, etcd::INCOMPLETE};
 use quorate_proto::store::v1::etcd_request::Kind;
 use serde_json::json;
 use tonic::{Status, body::Body, client::Grpc, metadata::MetadataMap};
@@ -76,27 +76,32 @@ impl Gateway {
         self.call(grpc_path, request).await.unwrap_or_else(|error| error_response(&error, false))
     }
 
-    /// Returns whether the agent is current, and a linearizable read succeeds.
-    async fn can_read(&self) -> bool {
+    /// Returns why a linearizable read of keys would fail.
+    async fn read_obstacle(&self) -> Option<&'static str> {
         let system = Caller::system(&self.context);
-        self.context.handle.readiness().stale_storage().is_none()
-            && system.read_keys::<()>(Kind::Status(true)).await.is_ok()
+        if self.context.handle.readiness().stale_storage().is_some()
+            || system.read_keys::<()>(Kind::Status(true)).await.is_err()
+        {
+            return Some("RAFT NO LEADER");
+        }
+        self.context.etcd_status().incomplete.then_some(INCOMPLETE)
     }
 
     /// Serves the paths beside the API.
     async fn describe(&self, uri: Uri) -> Response<Body> {
         let is_local = uri.query().unwrap_or_default().split('&').any(|parameter| parameter == "serializable=true");
         let is_checked = matches!(uri.path(), "/health" | "/readyz") && !is_local;
-        match (uri.path(), !is_checked || self.can_read().await) {
+        let obstacle = if is_checked { self.read_obstacle().await } else { None };
+        match (uri.path(), obstacle) {
             ("/version", _) => json_response(
                 StatusCode::OK,
                 json!({ "etcdserver": VERSION, "etcdcluster": VERSION, "storage": VERSION }).to_string(),
             ),
-            ("/livez", _) | ("/readyz", true) => Response::new(Body::new("ok\n".to_owned())),
-            ("/health", true) => json_response(StatusCode::OK, json!({ "health": "true", "reason": "" }).to_string()),
-            ("/health" | "/readyz", false) => json_response(
+            ("/livez", _) | ("/readyz", None) => Response::new(Body::new("ok\n".to_owned())),
+            ("/health", None) => json_response(StatusCode::OK, json!({ "health": "true", "reason": "" }).to_string()),
+            ("/health" | "/readyz", Some(reason)) => json_response(
                 StatusCode::SERVICE_UNAVAILABLE,
-                json!({ "health": "false", "reason": "RAFT NO LEADER" }).to_string(),
+                json!({ "health": "false", "reason": reason }).to_string(),
             ),
             ("/metrics", _) => {
                 error_response(&Status::not_found("Quorate serves its metrics at the address http.listen"), false)

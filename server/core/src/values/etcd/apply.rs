@@ -91,9 +91,11 @@ impl<'a> Writer<'a> {
 
     /// Ends the revision, and returns its number.
     fn finish(mut self) -> u64 {
-        self.head.revision += u64::from(self.changed > 0);
-        if self.changed > 0 && self.history_budget.is_none() {
-            (self.head.compacted, self.head.history_from) = (self.head.revision, self.head.revision + 1);
+        if self.changed > 0 {
+            self.head.advance();
+            if self.history_budget.is_none() {
+                (self.head.compacted, self.head.history_from) = (self.head.revision, self.head.revision + 1);
+            }
         }
         self.machine.etcd = Some(self.head);
         self.head.revision
@@ -229,7 +231,7 @@ impl<'a> Writer<'a> {
         if let refusal @ Some(_) = is_full.or(self.exceeded_account_limit(change, [1, 0])) {
             return Ok(refusal);
         }
-        self.add_lease(id, &Lease { seconds, index: entry.index, owner: change.account().into() }).map(|()| None)
+        self.add_lease(id, &Lease::new(seconds, entry.index, change.account())).map(|()| None)
     }
 
     pub fn add_lease(&mut self, id: i64, lease: &Lease) -> Result<()> {

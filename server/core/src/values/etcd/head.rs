@@ -37,16 +37,18 @@ pub struct Head {
     pub is_incomplete: bool,
     /// The same for the backup that is being restored.
     pub is_staged_incomplete: bool,
+    /// The first and the last revision that this cluster has made, or zeros. Another cluster has used the same numbers.
+    pub own_revisions: [u64; 2],
 }
 
 impl Default for Head {
     fn default() -> Self {
-        Self::from([1, 0, 0, 0, 0, 0, 0, 0, 0, 0])
+        Self::from([1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0])
     }
 }
 
-impl From<[u64; 10]> for Head {
-    fn from(numbers: [u64; 10]) -> Self {
+impl From<[u64; 12]> for Head {
+    fn from(numbers: [u64; 12]) -> Self {
         let [revision, compacted, history_from, count, bytes, history_bytes, leases, staged_revision, ..] = numbers;
         let [is_incomplete, is_staged_incomplete] = [numbers[8] != 0, numbers[9] != 0];
         Self {
@@ -60,6 +62,7 @@ impl From<[u64; 10]> for Head {
             staged_revision,
             is_incomplete,
             is_staged_incomplete,
+            own_revisions: [numbers[10], numbers[11]],
         }
     }
 }
@@ -76,7 +79,7 @@ impl Head {
         let counters =
             encode([revision, compacted, history_from, count, bytes, history_bytes, leases, staged_revision]);
         let flags = encode([self.is_incomplete.into(), self.is_staged_incomplete.into()]);
-        tables.insert(Table::Meta, HEAD_KEY, &[counters, flags].concat())
+        tables.insert(Table::Meta, HEAD_KEY, &[counters, flags, encode(self.own_revisions)].concat())
     }
 
     /// Returns the bytes that count towards the quota.
@@ -89,6 +92,13 @@ impl Head {
     #[must_use]
     pub fn oldest_watch(&self) -> u64 {
         self.compacted.max(self.history_from)
+    }
+
+    /// Begins the next revision.
+    pub(super) fn advance(&mut self) {
+        self.revision += 1;
+        let [first, _] = self.own_revisions;
+        self.own_revisions = [if first == 0 { self.revision } else { first }, self.revision];
     }
 
     /// Continues after this revision, and makes all clients read the keys again. A watch that has seen everything waits for the next

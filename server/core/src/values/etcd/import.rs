@@ -45,13 +45,15 @@ impl Writer<'_> {
         }
         for (id, seconds) in &import.leases {
             if Lease::get(self.tables, *id, LeaseUser::Any)?.is_none() {
-                self.add_lease(*id, &Lease { seconds: *seconds, index: entry.index, owner: Vec::new() })?;
+                self.add_lease(*id, &Lease::new(*seconds, entry.index, ""))?;
             }
         }
+        let [first_own, last_own] = self.head.own_revisions;
         for KeyValue { key, value, created, modified, version, lease } in &import.keys {
             self.delete_range(&KeyRange::key(key))?;
-            let meta =
-                ValueMeta { created: *created, modified: *modified, time: entry.time, lease: lease.cast_unsigned() };
+            // A client may know another value under such a revision, and must fail to compare it (D4).
+            let modified = if (first_own..=last_own).contains(modified) { self.head.revision + 1 } else { *modified };
+            let meta = ValueMeta { created: *created, modified, time: entry.time, lease: lease.cast_unsigned() };
             self.insert(key, Record { meta, version: *version, ..Record::default() }, value)?;
         }
         self.discard_changes();

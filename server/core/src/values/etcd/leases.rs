@@ -18,6 +18,8 @@ pub struct Lease {
     pub seconds: u64,
     /// Index of the log entry that granted the lease; 0 after a restore. Clients choose ids, and may use one again.
     pub index: u64,
+    /// False if a restore cannot tell whether the client has taken or lost keys since the backup.
+    pub is_renewable: bool,
     /// Name of the account that was granted the lease, or empty.
     pub owner: Vec<u8>,
 }
@@ -34,7 +36,7 @@ pub enum LeaseUser<'a> {
 /// The state of a lease at the leader.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LeaseStatus {
-    /// The times; none if the caller has no such lease, or it has expired.
+    /// The times; none if the caller has no such lease, it has expired, or it cannot be renewed.
     pub times: Option<LeaseTimes>,
     /// The current revision.
     pub revision: u64,
@@ -46,6 +48,10 @@ pub fn row_key(id: i64, tied_key: &[u8]) -> Vec<u8> {
 }
 
 impl Lease {
+    pub fn new(seconds: u64, index: u64, owner: &str) -> Self {
+        Self { seconds, index, is_renewable: true, owner: owner.into() }
+    }
+
     pub fn get(tables: &dyn Tables, id: i64, user: LeaseUser<'_>) -> Result<Option<Self>> {
         let lease = tables.get(Table::KeyLeases, &row_key(id, &[]))?.map(|row| Self::decode(&row)).transpose()?;
         Ok(lease.filter(|lease| lease.is_usable_by(user)))
@@ -59,12 +65,12 @@ impl Lease {
     }
 
     pub fn decode(mut row: &[u8]) -> Result<Self> {
-        let [seconds, index] = take_numbers(&mut row)?;
-        Ok(Self { seconds, index, owner: row.to_vec() })
+        let [seconds, index, is_renewable] = take_numbers(&mut row)?;
+        Ok(Self { seconds, index, is_renewable: is_renewable != 0, owner: row.to_vec() })
     }
 
     pub fn encode(&self) -> Vec<u8> {
-        [encode([self.seconds, self.index]).as_slice(), &self.owner].concat()
+        [encode([self.seconds, self.index, self.is_renewable.into()]).as_slice(), &self.owner].concat()
     }
 
     pub fn ttl(&self) -> Duration {
@@ -72,8 +78,12 @@ impl Lease {
     }
 }
 
-pub fn for_each(tables: &dyn Tables, mut visit: impl FnMut(i64, Lease)) -> Result<()> {
-    let mut cursor = Cursor::new(Table::KeyLeases, &[]);
+pub fn for_each(tables: &dyn Tables, visit: impl FnMut(i64, Lease)) -> Result<()> {
+    for_each_in(tables, Table::KeyLeases, visit)
+}
+
+pub fn for_each_in(tables: &dyn Tables, table: Table, mut visit: impl FnMut(i64, Lease)) -> Result<()> {
+    let mut cursor = Cursor::new(table, &[]);
     while let Some((key, row)) = cursor.next(tables)? {
         if let (id, []) = split_key(&key)? {
             visit(id.cast_signed(), Lease::decode(&row)?);
@@ -135,7 +145,9 @@ impl Machine {
         renew: bool,
     ) -> core::result::Result<LeaseStatus, StorageError> {
         let revision = self.etcd.unwrap_or_default().revision;
-        let Some(lease) = Lease::get(tables, id, user)? else { return Ok(LeaseStatus { times: None, revision }) };
+        let Some(lease) = Lease::get(tables, id, user)?.filter(|lease| lease.is_renewable || !renew) else {
+            return Ok(LeaseStatus { times: None, revision });
+        };
         let schedule = self.take_schedule(tables, leader.term)?;
         let timers = &mut self.schedule.insert(schedule).etcd.leases;
         Ok(LeaseStatus { times: timers.lease(leader.now, id.cast_unsigned(), lease.ttl(), renew), revision })

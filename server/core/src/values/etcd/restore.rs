@@ -1,7 +1,7 @@
 //! The keys in a restore: they are staged beside the existing ones, and replace them together with the values (D3, D4).
 
 use super::{
-    Head, MAX_LEASE_SECONDS, MAX_REQUEST_BYTES,
+    Head, LeaseUser, MAX_LEASE_SECONDS, MAX_REQUEST_BYTES,
     leases::{self, Lease, LeaseKeys},
 };
 use crate::values::{
@@ -55,6 +55,7 @@ impl Machine {
         let Some(old) = self.etcd else { return Ok(()) };
         let mut head = Head { revision: old.revision, is_incomplete: old.is_staged_incomplete, ..Head::default() };
         head.continue_after(old.staged_revision);
+        head.own_revisions = [1, head.revision];
         let mut cursor = Cursor::new(Table::StagedKeys, &[]);
         while let Some((key, row)) = cursor.next(tables)? {
             let mut record = Record::decode(&key, &row)?;
@@ -65,7 +66,7 @@ impl Machine {
                 tables.insert(Table::StagedKeys, &key, &record.encode(&key))?;
             }
         }
-        expire_changed_leases(tables)?;
+        end_changed_leases(tables, is_foreign)?;
         tables.rename(Table::StagedKeys, Table::Keys)?;
         tables.rename(Table::StagedKeyLeases, Table::KeyLeases)?;
         [Table::KeyChanges, Table::KeyVersions].into_iter().try_for_each(|table| tables.clear(table))?;
@@ -85,18 +86,19 @@ impl Machine {
     }
 }
 
-/// Makes each staged lease expire at once that has other keys now. Its client would otherwise go on renewing it, while it has lost a
-/// lock or holds one that it has released (S1).
-fn expire_changed_leases(tables: &mut dyn TablesMut) -> Result<()> {
-    let mut current = alloc::vec::Vec::new();
-    leases::for_each(tables, |id, _| current.push(id))?;
-    for id in current {
-        let row_key = leases::row_key(id, &[]);
-        if let Some(row) = tables.get(Table::StagedKeyLeases, &row_key)?
-            && !has_same_keys(tables, id)?
-        {
-            tables.insert(Table::StagedKeyLeases, &row_key, &Lease { seconds: 0, ..Lease::decode(&row)? }.encode())?;
-        }
+/// Lets a client renew a staged lease only if that lease still exists with the same keys. The client would otherwise go on, while it has
+/// lost a lock or holds one that it has released (S1).
+fn end_changed_leases(tables: &mut dyn TablesMut, is_foreign: bool) -> Result<()> {
+    let mut staged = alloc::vec::Vec::new();
+    leases::for_each_in(tables, Table::StagedKeyLeases, |id, lease| staged.push((id, lease)))?;
+    for (id, lease) in staged {
+        let lease = match Lease::get(tables, id, LeaseUser::Any)? {
+            Some(current) if has_same_keys(tables, id)? => Lease { index: 0, ..current },
+            // The client may still rely on the keys until its next renewal, so they stay for one time to live.
+            None if is_foreign => Lease { is_renewable: false, ..lease },
+            _ => Lease { seconds: 0, ..lease },
+        };
+        tables.insert(Table::StagedKeyLeases, &leases::row_key(id, &[]), &lease.encode())?;
     }
     Ok(())
 }

@@ -738,7 +738,8 @@ export type RestoreResponse = Message<"quorate.v1.RestoreResponse"> & {
   disabledServices: string[];
 
   /**
-   * Number of leases that etcd's clients had before the restore. Such clients may still run, and the restore takes their locks away.
+   * Number of leases that etcd's clients had before the restore, or in the backup if that is higher. Such clients may still run, and
+   * the restore takes their locks away.
    *
    * @generated from field: uint64 etcd_lease_count = 11;
    */

@@ -67,6 +67,7 @@ impl<M: Machine> LocalValues<M> {
             quota_bytes: usage.etcd.quota_bytes(),
             history_bytes: usage.etcd.history_bytes,
             leases: usage.etcd.leases,
+            incomplete: usage.etcd.is_incomplete,
         });
         match found {
             Ok((revision, payload)) => pb::EtcdAnswer { status, revision, payload, ..<_>::default() },

@@ -59,12 +59,64 @@ fn s1_restore_ends_the_leases_whose_keys_it_changes() {
         .into_iter()
         .for_each(|put| assert!(store.write(put).is_ok()));
     restore(&mut store, &backup, true);
-    let leader = store.leader();
-    let renews =
-        |id| store.machine.etcd_lease(&store.tables, leader, (id, LeaseUser::Any), true).unwrap().times.is_some();
-    assert_eq!([1, 2, 3, 4].map(renews), [true, false, false, false]);
+    assert_eq!([1, 2, 3, 4].map(|id| lease_is_alive(&mut store, id, true)), [true, false, false, false]);
     store.pass(0);
     assert_eq!((store.names(), store.head().leases), (["kept".into()].into(), 1));
+}
+
+fn lease_is_alive(store: &mut Store, id: i64, renew: bool) -> bool {
+    let leader = store.leader();
+    store.machine.etcd_lease(&store.tables, leader, (id, LeaseUser::Any), renew).unwrap().times.is_some()
+}
+
+#[test]
+fn s1_restore_does_not_revive_a_lease_that_has_ended() {
+    let mut store = sample();
+    let backup = pieces(&store, Export::for_backup());
+    store.pass(2250);
+    restore(&mut store, &backup, true);
+    assert!(!lease_is_alive(&mut store, 5, true));
+    store.pass(0);
+    assert_eq!(store.names(), ["a"]);
+}
+
+#[test]
+fn s1_lease_of_a_lost_cluster_keeps_its_keys_for_its_time_but_is_never_renewed() {
+    let (backup, mut store) = (pieces(&sample(), Export::for_backup()), Store::default());
+    for _ in 0..2 {
+        restore(&mut store, &backup, false);
+        store.pass(1000);
+        assert_eq!([false, true].map(|renew| lease_is_alive(&mut store, 5, renew)), [true, false]);
+        assert_eq!(store.names(), ["a", "b"]);
+    }
+    store.pass(1000);
+    assert_eq!(store.names(), ["a"]);
+}
+
+#[test]
+fn d4_import_changes_only_the_revisions_that_this_cluster_has_made() {
+    let import = |store: &mut Store, revisions: [u64; 3]| {
+        let key = |modified: u64| KeyValue {
+            key: [modified as u8].into(),
+            created: 2,
+            modified,
+            version: 1,
+            ..<_>::default()
+        };
+        let batch = Import {
+            replaces: true,
+            source_revision: revisions[2],
+            keys: revisions.map(key).into(),
+            ..Import::default()
+        };
+        store.apply(ChangeKind::Import(batch)).unwrap();
+        store.all_at(0).unwrap().iter().map(|key| key.modified).collect::<Vec<_>>()
+    };
+    let mut store = Store::default();
+    assert_eq!(import(&mut store, [2, 5, 9]), [2, 5, 9]);
+    assert_eq!(import(&mut store, [2, 9, 11]), [2, 9, 11]);
+    let own = store.write(put("a", b"", 0)).unwrap().revision;
+    assert_eq!(import(&mut store, [9, own, 20]), [9, own + 1, 20]);
 }
 
 #[test]
