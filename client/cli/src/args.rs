@@ -33,8 +33,8 @@ use self::admission::NODE_EXAMPLES;
 pub use self::admission::NodeAction;
 pub use self::backup::{BackupArgs, ForceArgs, RestoreArgs};
 pub use self::cluster::{
-    AgentArgs, EvictArgs, ExplainArgs, LeaveArgs, LinksArgs, ReadmitArgs, SettingsArgs, SettingsChange, StatusArgs,
-    TopArgs, VotersArgs, VotersChange,
+    AgentArgs, DEFAULT_MAX_VOTERS, EvictArgs, ExplainArgs, LeaveArgs, LinksArgs, ReadmitArgs, SettingsArgs,
+    SettingsChange, StatusArgs, TopArgs, VotersArgs, VotersChange,
 };
 use self::coordination::{
     BARRIER_EXAMPLES, BIND_EXAMPLES, ELECT_EXAMPLES, FREE_EXAMPLES, LOCK_EXAMPLES, NAMES_EXAMPLES, SESSIONS_EXAMPLES,

@@ -150,6 +150,8 @@ async fn voters_change_without_loss_of_quorum() {
     assert!(forecast.contains("would be kept"), "{forecast}");
     let output = cluster.cli(&["n1"]).run(&["voters", "pin", "n9"]).await;
     assert_eq!((output.code, output.stderr.contains("n9")), (4, true), "{output:?}");
+    let listed = cluster.cli(&["n5"]).stdout(&["voters", "auto", "--most", "3"]).await;
+    assert!(listed.contains("auto, at most 3"), "{listed}");
     let output = cluster.cli(&["n1"]).run(&["voters", "auto", "--most", "4"]).await;
     assert_eq!((output.code, output.stderr.contains("1, 3, 5 and 7")), (2, true), "{output:?}");
     cluster.cli(&["n5"]).stdout(&["voters", "auto"]).await;

@@ -4,6 +4,9 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
+/// Maximum number of voters that a cluster chooses by default.
+pub const DEFAULT_MAX_VOTERS: u32 = 5;
+
 /// Flags of `status`.
 #[derive(Debug, Args)]
 pub struct StatusArgs {
@@ -45,7 +48,7 @@ pub enum VotersChange {
     /// Let the cluster choose the voters: an odd number, spread over zones
     Auto {
         /// Maximum number of voters: 1, 3, 5 or 7
-        #[arg(long, value_name = "COUNT", default_value_t = 5)]
+        #[arg(long, value_name = "COUNT", default_value_t = DEFAULT_MAX_VOTERS)]
         most: u32,
     },
     /// Use exactly these nodes as voters

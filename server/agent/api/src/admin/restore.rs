@@ -91,8 +91,10 @@ impl Restore {
         caller.check_features(rules.features).await?;
         // A dry run needs no quorum.
         let current = if self.dry_run { caller.database().await.ok() } else { Some(caller.latest_database().await?) };
-        let mut disabled_services = Vec::new();
+        let (mut disabled_services, mut policy) =
+            (Vec::new(), caller.handle.quorum().await.map_err(ApiError::from)?.policy);
         if let Some(current) = current {
+            policy.clone_from(&current.rules.policy);
             disabled_services.extend(current.rules.catalog.unlocated_replicas(&rules.catalog).map(ToString::to_string));
             caller.check_open_probes(&current.rules.catalog, &rules.catalog)?;
             caller.check_roles(&current.rules.catalog, &rules.catalog, self.dry_run).await?;
@@ -119,7 +121,7 @@ impl Restore {
         }
         let summary = self.decoder.finish().map_err(bad_backup)?;
         let values = summary.value_count;
-        let voter_policy_differs = caller.handle.quorum().await.map_err(ApiError::from)?.policy != rules.policy;
+        let voter_policy_differs = policy != rules.policy;
         with_deadline(STATUS_TIMEOUT, caller.read_keys_locally::<()>(etcd_request::Kind::Status(true))).await;
         let etcd_lease_count =
             if values.is_some() { caller.etcd_status().leases.max(summary.etcd_lease_count) } else { 0 };
