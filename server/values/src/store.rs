@@ -129,7 +129,10 @@ impl Store {
             file.commit()?;
             let mut tables = WriteTables::begin(&file.database)?;
             file.changed_rows = None;
-            skip_to.into_iter().for_each(|now| file.machine.skip_revisions(now));
+            if let Some(now) = skip_to {
+                file.machine.skip_revisions(now);
+                Machine::end_etcd_renewals(&mut tables)?;
+            }
             file.machine.flush(&mut tables)?;
             tables.insert(Table::Meta, CLUSTERS_KEY, &clusters.concat())?;
             tables.sync()

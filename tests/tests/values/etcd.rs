@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use futures_util::{StreamExt, stream};
+use http_body_util::{BodyExt, StreamBody};
+use hyper::body::{Bytes, Frame};
 use quorate::{Attempt, Safety, v1};
 use quorate_proto::etcd::{
     etcdserverpb::{self as pb, cluster_client::ClusterClient, watch_request::RequestUnion},
@@ -14,7 +17,8 @@ use quorate_tests::{
     wait_for, wait_until,
     web::http,
 };
-use tonic::Code;
+use tonic::{Code, Status};
+use tower::ServiceExt;
 
 use crate::support::*;
 
@@ -96,8 +100,48 @@ async fn d3_d4_restore_brings_the_keys_back_and_ends_watches() {
     wipe_and_restart_all(&mut cluster).await;
     assert_eq!(client.restore(&backup, Some(&uid), false).await.unwrap().etcd_lease_count, 1);
     assert!(etcd.all().await == keys && etcd.put("/b", b"", keys[0].lease).await.unwrap() > lost);
-    let renewal = etcd.post("/v3/lease/keepalive", "", &format!(r#"{{"ID": "{}"}}"#, keys[0].lease)).await;
-    assert!(renewal.contains(r#""ID""#) && !renewal.contains("TTL"), "{renewal}");
+    assert_eq!(renew(&etcd, keys[0].lease).await, 0);
+}
+
+/// Renews a lease, and returns its time to live in seconds.
+async fn renew(etcd: &Etcd, id: i64) -> i64 {
+    let renewal = async || {
+        let request = stream::iter([pb::LeaseKeepAliveRequest { id }]);
+        etcd.leases().lease_keep_alive(request).await?.into_inner().message().await
+    };
+    wait_for("a renewal", MAX_WAIT, renewal).await.unwrap().ttl
+}
+
+#[tokio::test]
+async fn s1_forced_cluster_keeps_the_keys_of_a_lease_but_does_not_renew_it() {
+    let (mut cluster, etcd) = start(3).await;
+    let lease = etcd.grant(3600).await.unwrap();
+    etcd.put("/a", b"", lease).await.unwrap();
+    wait_until("the key at n1", async || {
+        http_text(&cluster, "n1", "/metrics").await.contains("\nquorate_etcd_keys 1\n")
+    })
+    .await;
+    assert_eq!(renew(&etcd, lease).await, 3600);
+    let (survivor, uid) = (cluster.agent("n1").client().clone(), cluster.quorum("n1").await.cluster_uid);
+    cluster.kill(&["n2", "n3"]);
+    wait_until("a forced cluster", async || survivor.force_new_cluster(&uid, false).await.is_ok()).await;
+    assert_eq!((renew(&etcd, lease).await, etcd.all().await.len()), (0, 1));
+}
+
+#[tokio::test]
+async fn renewals_in_a_row_do_not_end_the_connection() {
+    const COUNT: usize = 20_000;
+    let (_cluster, etcd) = start(1).await;
+    // Go's client sends each message in a frame of its own, which tonic's does not. This one renews the lease 1.
+    let frames = stream::repeat_with(|| Ok::<_, Status>(Frame::data(Bytes::from_static(&[0, 0, 0, 0, 2, 8, 1]))));
+    let request = hyper::Request::post("/etcdserverpb.Lease/LeaseKeepAlive").header("content-type", "application/grpc");
+    let request = request.body(tonic::body::Body::new(StreamBody::new(frames.take(COUNT)))).unwrap();
+    let body = etcd.channel.clone().oneshot(request).await.unwrap().into_body().collect().await.unwrap().to_bytes();
+    let (mut rest, mut responses) = (&body[..], 0);
+    while let [0, 0, 0, 0, length, after @ ..] = rest {
+        (rest, responses) = (&after[usize::from(*length)..], responses + 1);
+    }
+    assert_eq!(responses, COUNT);
 }
 
 #[tokio::test]
@@ -114,6 +158,7 @@ async fn incomplete_copy_fails_the_health_check_and_marks_backups() {
         assert!(response.contains("503") && response.contains("is incomplete"), "{response}");
     }
     let (cli, folder) = (cluster.cli(&["n1"]), tempfile::tempdir().unwrap());
+    cli.wait_for_output(&["status"], "etcd's keys is incomplete").await;
     let file = folder.path().join("backup").display().to_string();
     for command in [["backup", "--force", &file], ["backup", "--verify", &file], ["restore", "--yes", &file]] {
         cli.run(&command).await.assert_exit(0, "an incomplete copy of etcd's keys");
@@ -140,7 +185,7 @@ async fn leaving_agent_lets_streams_resume_and_removes_its_waiters() {
 
     // The renewals go on until the agent has left, and so meet the time in which it has no quorum.
     let strict = etcd.clone().with("hasleader", "true");
-    let renewals = futures_util::stream::repeat(pb::LeaseKeepAliveRequest { id: etcd.grant(3600).await.unwrap() });
+    let renewals = stream::repeat(pb::LeaseKeepAliveRequest { id: etcd.grant(3600).await.unwrap() });
     let mut renewals = strict.leases().lease_keep_alive(strict.request(renewals)).await.unwrap().into_inner();
     let (mut watch, _) = strict.watch("/", 0).await.unwrap();
     cluster.agent("n1").sigterm();

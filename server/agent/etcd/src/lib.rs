@@ -33,6 +33,11 @@ use self::{authority::LenientConnection, budget::ResponseBudget, watch::Feed};
 
 /// The version of etcd whose protocol is served. Clients parse it, and choose their features by it.
 const VERSION: &str = "3.6.0";
+/// Bytes that a client may send ahead on one stream.
+const STREAM_WINDOW: u32 = 128 * 1024;
+/// The same for a connection. Clients send each renewal in a frame of its own. h2 counts each unread frame as 256 bytes, and closes
+/// the connection at half of this window. So the smallest messages, of 5 bytes, must fill the window of a stream before that.
+const CONNECTION_WINDOW: u32 = 128 * STREAM_WINDOW;
 
 /// Implements all services.
 #[derive(Clone, Debug)]
@@ -59,7 +64,10 @@ pub async fn serve(
     let (router, stopping) = (router::new(server, request_limit), context.stopping.clone());
     let serving = quorate_agent_api::serve_connections(listener, context, limits, tls, |connections| {
         let connections = connections.map_ok(LenientConnection::new);
-        server_builder(keepalive).serve_with_incoming_shutdown(router, connections, stopping.cancelled_owned())
+        server_builder(keepalive)
+            .initial_stream_window_size(STREAM_WINDOW)
+            .initial_connection_window_size(CONNECTION_WINDOW)
+            .serve_with_incoming_shutdown(router, connections, stopping.cancelled_owned())
     });
     let result = serving.await;
     following.abort();

@@ -21,7 +21,7 @@ pub enum Subject {
     Database,
     /// A certificate expires, or a new one cannot be used.
     Certificate,
-    /// A network has no address, or a port is taken.
+    /// A network has no address, a port is taken, or etcd's clients are refused.
     Listener,
     /// A name among the seeds is not found.
     Discovery,

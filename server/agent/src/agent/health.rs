@@ -85,6 +85,12 @@ impl HealthMonitor {
             self.check_copy(&mut current_at);
             if tick % (SAMPLE_INTERVAL.as_secs() / CHECK_INTERVAL.as_secs()) == 0 {
                 let quorum = self.metrics.sample_node(&self.handle, &self.traffic).await?;
+                let is_incomplete = self.handle.inspect(|node| node.values().etcd.is_incomplete).await?;
+                self.problems.set(
+                    Subject::Listener,
+                    "(etcd copy)",
+                    is_incomplete.then(|| quorate_agent_api::etcd::INCOMPLETE.into()),
+                );
                 if quorum.granted.is_some() {
                     self.damage.iter().for_each(|damage| damage.report(&self.problems));
                     self.problems.end(Subject::DataFolder, SET_ASIDE_PROBLEM);

@@ -75,6 +75,17 @@ impl Machine {
         Ok(())
     }
 
+    /// Lets no lease be renewed, since this copy may lack changes of its keys (S1). The keys stay for one time to live.
+    ///
+    /// # Errors
+    /// Storage errors of the tables.
+    pub fn end_etcd_renewals(tables: &mut dyn TablesMut) -> Result<()> {
+        let mut all = alloc::vec::Vec::new();
+        leases::for_each(tables, |id, lease| all.push((id, Lease { is_renewable: false, ..lease })))?;
+        all.iter()
+            .try_for_each(|(id, lease)| tables.insert(Table::KeyLeases, &leases::row_key(*id, &[]), &lease.encode()))
+    }
+
     /// Visits the owner and the size of each key and each lease.
     pub(in crate::values) fn for_each_key_owner(tables: &dyn Tables, mut visit: impl FnMut(&[u8], u64)) -> Result<()> {
         let mut cursor = Cursor::new(Table::Keys, &[]);
