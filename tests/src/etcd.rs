@@ -1,5 +1,7 @@
 //! A client of an agent's etcd listener, on plain stubs.
 
+use http_body_util::StreamBody;
+use hyper::body::{Bytes, Frame};
 use quorate_proto::etcd::{
     etcdserverpb::{
         self as pb, kv_client::KvClient, lease_client::LeaseClient, watch_client::WatchClient,
@@ -9,7 +11,12 @@ use quorate_proto::etcd::{
 };
 use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::UnboundedReceiverStream;
-use tonic::{Request, Status, Streaming, transport::Channel};
+use tonic::{
+    Request, Status, Streaming,
+    body::Body,
+    transport::{Channel, channel::ResponseFuture},
+};
+use tower::{Service, ServiceExt};
 
 use crate::{Agent, MAX_WAIT, Plan, free_address, wait_for, web::exchange_bytes};
 
@@ -74,6 +81,17 @@ impl Etcd {
             request.metadata_mut().insert(*name, value.parse().expect("valid metadata"));
         }
         request
+    }
+
+    /// Begins calls whose requests never arrive. They end when the result is dropped.
+    pub async fn begin_calls(&self, path: &str, count: usize) -> Vec<ResponseFuture> {
+        let (mut channel, mut calls) = (self.channel.clone(), Vec::new());
+        for _ in 0..count {
+            let body = Body::new(StreamBody::new(futures_util::stream::pending::<Result<Frame<Bytes>, Status>>()));
+            let request = hyper::Request::post(path).header("content-type", "application/grpc").body(body);
+            calls.push(channel.ready().await.expect("a channel").call(request.expect("a valid request")));
+        }
+        calls
     }
 
     /// Returns the stub of `KV`.

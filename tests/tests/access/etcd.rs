@@ -4,6 +4,7 @@ use quorate_proto::etcd::etcdserverpb::{self as pb, auth_client::AuthClient};
 use quorate_tests::{
     Plan,
     etcd::{Etcd, under, with_listeners},
+    wait_until,
     web::http,
 };
 use tonic::Status;
@@ -80,4 +81,21 @@ async fn a2_a15_keys_leases_and_watches_follow_the_rules() {
     alice.put("/secrets/a", b"hidden", 0).await.unwrap();
     let end = watch.next().await.unwrap();
     assert!(end.canceled && end.events.is_empty(), "{end:?}");
+}
+
+#[tokio::test]
+async fn d6_rate_limit_spares_the_calls_that_release() {
+    let cluster = form(with_listeners(Plan::new(1).with_quorum())).await;
+    let agent = cluster.agent("n1");
+    apply(agent, &format!("{RULES}accounts.bob.limits.requests_per_second = 1")).await;
+    enforce(&root(agent)).await;
+    let bob = Etcd::at(agent).with("token", &new_key(agent, "bob").await);
+    let is_limited = async |path| {
+        let token = bob.request(()).metadata().get("token").unwrap().to_str().unwrap().to_owned();
+        bob.post(path, &format!("authorization: {token}\r\n"), "{}").await.contains("too many requests")
+    };
+    for release in ["/v3/lock/unlock", "/v3/election/resign", "/v3/lease/revoke"] {
+        wait_until("the limit", async || is_limited("/v3/kv/put").await).await;
+        assert!(!is_limited(release).await, "{release}");
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use futures_util::{StreamExt, stream};
+use futures_util::{FutureExt, StreamExt, stream};
 use http_body_util::{BodyExt, StreamBody};
 use hyper::body::{Bytes, Frame};
 use quorate::{Attempt, Safety, v1};
@@ -126,6 +126,18 @@ async fn s1_forced_cluster_keeps_the_keys_of_a_lease_but_does_not_renew_it() {
     cluster.kill(&["n2", "n3"]);
     wait_until("a forced cluster", async || survivor.force_new_cluster(&uid, false).await.is_ok()).await;
     assert_eq!((renew(&etcd, lease).await, etcd.all().await.len()), (0, 1));
+    cluster.quorum("n1").await;
+    let members = ClusterClient::new(etcd.channel.clone()).member_list(pb::MemberListRequest::default()).await.unwrap();
+    assert_eq!(members.into_inner().members.len(), 1, "clients must not return to the former voters");
+}
+
+#[tokio::test]
+async fn as_many_calls_as_may_wait_do_not_fill_a_connection() {
+    let cluster = with_listeners(plan(1).flags(&["--handshake-timeout=1m"])).start_with_quorum().await;
+    let etcd = Etcd::at(cluster.agent("n1"));
+    let calls = etcd.begin_calls("/v3lockpb.Lock/Lock", 10_000).await;
+    etcd.put("/a", b"", 0).await.unwrap();
+    assert!(calls.into_iter().all(|call| call.now_or_never().is_none()), "the put has waited for the end of a call");
 }
 
 #[tokio::test]
@@ -153,6 +165,8 @@ async fn incomplete_copy_fails_the_health_check_and_marks_backups() {
         async move { attempt.etcd().import_etcd_keys(request).await }
     };
     client(&cluster).call(Safety::AtMostOnce, import).await.unwrap();
+    let lease = etcd.leases().lease_time_to_live(pb::LeaseTimeToLiveRequest { id: 1, keys: false }).await;
+    assert_eq!(lease.unwrap_err().code(), Code::FailedPrecondition, "a later batch may have the lease");
     for path in ["GET /health", "GET /readyz"] {
         let response = http(&etcd.address, path, &[]).await;
         assert!(response.contains("503") && response.contains("is incomplete"), "{response}");

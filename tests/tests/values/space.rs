@@ -67,7 +67,7 @@ async fn d5_space_of_a_restore_returns_after_its_agent_has_died() {
 
 mod as_root {
     use futures_util::future::join_all;
-    use quorate::SessionOptions;
+    use quorate::{Attempt, Safety, SessionOptions};
     use quorate_proto::etcd::etcdserverpb::{DeleteRangeRequest, RangeRequest};
     use quorate_tests::{
         Cluster, SmallDisk,
@@ -103,6 +103,47 @@ mod as_root {
         for number in 0..30 {
             wait_for("a write", MAX_WAIT, async || etcd.put(&format!("/{number}"), &value, 0).await).await;
         }
+    }
+
+    #[tokio::test]
+    async fn d5_copy_of_etcd_that_has_filled_the_disk_can_be_replaced() {
+        let mut plan = with_listeners(plan(1));
+        let _disk = SmallDisk::attach(&mut plan.specs()[0], "140m");
+        let cluster = plan.start_with_quorum().await;
+        let import = async |expected_revision: u64, more| {
+            let key = v1::EtcdKey {
+                key: format!("/{expected_revision}").into(),
+                value: vec![7; MIB],
+                created_revision: 2,
+                modified_revision: 2,
+                version: 1,
+                lease_id: 0,
+            };
+            let batch = v1::ImportEtcdKeysRequest {
+                expected_revision,
+                replace: true,
+                source_revision: 2,
+                keys: vec![key],
+                more,
+                ..<_>::default()
+            };
+            let call = |attempt: Attempt| {
+                let request = attempt.request(batch.clone());
+                async move { attempt.etcd().import_etcd_keys(request).await }
+            };
+            client(&cluster).call(Safety::AtMostOnce, call).await.map(|response| response.header.unwrap().revision)
+        };
+        let mut revision = 0;
+        let refusal = loop {
+            match import(revision, true).await {
+                Ok(next) => revision = next,
+                Err(refusal) => break refusal,
+            }
+        };
+        assert!(refusal.to_string().contains("space"), "{refusal}");
+        import(0, false).await.unwrap();
+        let etcd = Etcd::at(cluster.agent("n1"));
+        wait_for("a write", MAX_WAIT, async || etcd.put("/a", &vec![7; MIB], 0).await).await;
     }
 
     #[tokio::test]
@@ -305,6 +346,23 @@ mod as_root {
         Etcd::at(agent).kv().delete_range(DeleteRangeRequest { key, range_end, prev_kv: false }).await.unwrap();
         assert_eq!(reader.revisions(12).await, [14; 12]);
         assert!(agent.memory("VmHWM") < LIMIT, "{} MiB", agent.memory("VmHWM") >> 20);
+    }
+
+    #[tokio::test]
+    async fn d5_memory_limit_bounds_the_calls_of_etcd_in_progress() {
+        let mut plan = with_listeners(plan(1).flags(&["--handshake-timeout=1m"]));
+        show_memory_limit(&mut plan.specs()[0], 64 << 20);
+        let cluster = plan.start_with_quorum().await;
+        let etcd = Etcd::at(cluster.agent("n1"));
+        let mut calls = etcd.begin_calls("/etcdserverpb.KV/Put", 1000).await;
+        let refusal = loop {
+            assert!(calls.len() < 1100, "no call is refused");
+            match etcd.put("/a", b"", 0).await {
+                Ok(_) => calls.extend(etcd.begin_calls("/etcdserverpb.KV/Put", 1).await),
+                Err(refusal) => break refusal,
+            }
+        };
+        assert!(calls.len() >= 1024 && refusal.message() == "etcdserver: too many requests", "{refusal}");
     }
 
     #[tokio::test]

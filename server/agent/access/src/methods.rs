@@ -21,7 +21,19 @@ const ETCD_RIGHTS: [(v1::Right, &[&str]); 3] = [
     (v1::Right::See, &["Range", "ReadTxn", "Watch", "LeaseTimeToLive", "Observe"]),
     (
         v1::Right::Use,
-        &["Put", "DeleteRange", "Txn", "Compact", "LeaseGrant", "LeaseRevoke", "LeaseKeepAlive", "Lock", "Campaign"],
+        &[
+            "Put",
+            "DeleteRange",
+            "Txn",
+            "Compact",
+            "LeaseGrant",
+            "LeaseRevoke",
+            "LeaseKeepAlive",
+            "Lock",
+            "Unlock",
+            "Campaign",
+            "Resign",
+        ],
     ),
 ];
 
@@ -85,11 +97,13 @@ impl Method {
         }
     }
 
-    /// Whether the method counts towards `requests_per_second`. A lease renewal does not, or other calls could make
-    /// values expire (D6).
+    /// Whether the method counts towards `requests_per_second`. A renewal or a release does not, or other calls could
+    /// make values expire, or keep a lock held (D6).
     #[must_use]
     pub fn is_rate_limited(&self) -> bool {
-        self.need().is_some() && !["ValueService/RenewLease", "etcd/LeaseKeepAlive"].contains(&self.name.as_str())
+        let exempt =
+            ["ValueService/RenewLease", "etcd/LeaseKeepAlive", "etcd/LeaseRevoke", "etcd/Unlock", "etcd/Resign"];
+        self.need().is_some() && !exempt.contains(&self.name.as_str())
     }
 
     /// Whether the method is for operators.

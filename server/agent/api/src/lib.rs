@@ -96,7 +96,7 @@ pub async fn serve(
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET);
         services.fold(builder, tonic_reflection::server::Builder::with_service_name)
     };
-    let routes = server_builder(keepalive)
+    let routes = server_builder(keepalive, 0)
         // This layer comes first, because gRPC-Web looks like native gRPC after the next one.
         .layer(layers.allowed_hosts)
         .layer(GrpcWebLayer::new())

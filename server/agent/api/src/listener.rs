@@ -12,7 +12,7 @@ use tonic::transport::{Error, Server};
 use crate::shared::context::Context;
 
 /// Maximum number of concurrent calls on one connection.
-const MAX_STREAMS: u32 = 10_000;
+const MAX_STREAMS: usize = 10_000;
 /// Maximum bytes of a request's headers.
 const MAX_HEADER_BYTES: u32 = 32 * 1024;
 /// Timeout for a client's answer to a keepalive ping, as in gRPC's default. An agent with thousands of clients on a
@@ -21,14 +21,16 @@ const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Grace period for open calls when the agent stops.
 const SHUTDOWN_GRACE: Duration = Duration::from_secs(3);
 
-/// Returns a server for HTTP/2 and HTTP/1. A client that is silent for `keepalive` gets a ping.
+/// Returns a server for HTTP/2 and HTTP/1. A client that is silent for `keepalive` gets a ping. A connection may have
+/// `waiting_calls` beyond the usual number of calls.
 #[must_use]
-pub fn server_builder(keepalive: Duration) -> Server {
+pub fn server_builder(keepalive: Duration, waiting_calls: usize) -> Server {
+    let max_streams = MAX_STREAMS + waiting_calls;
     Server::builder()
         .accept_http1(true)
-        .max_concurrent_streams(MAX_STREAMS)
+        .max_concurrent_streams(u32::try_from(max_streams).ok())
         // A client may cancel all its calls at once, and keep its connection.
-        .http2_max_pending_accept_reset_streams(Some(MAX_STREAMS as usize))
+        .http2_max_pending_accept_reset_streams(Some(max_streams))
         .http2_max_header_list_size(MAX_HEADER_BYTES)
         .http2_keepalive_interval(Some(keepalive))
         .http2_keepalive_timeout(Some(keepalive.min(KEEPALIVE_TIMEOUT)))

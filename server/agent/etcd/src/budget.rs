@@ -24,6 +24,13 @@ pub const SMALL_BYTES: usize = 128 * 1024;
 /// Time after which a client that keeps others waiting loses its connection (A15).
 const MAX_HOLD_TIME: Duration = Duration::from_secs(10);
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Bytes of the memory limit for each call in progress, which takes about a fifth of them.
+const BYTES_PER_CALL: usize = 64 * 1024;
+
+/// Returns the places for calls in progress.
+pub fn call_places() -> Arc<Semaphore> {
+    Arc::new(Semaphore::new(memory_limit() / BYTES_PER_CALL))
+}
 
 #[derive(Debug)]
 pub struct ResponseBudget {

@@ -8,6 +8,7 @@ use quorate_agent_services::keys;
 use quorate_core::{
     access::{AccessMode, KeyError},
     status::NodeStatus,
+    types::NodeName,
     values::etcd::QUOTA_BYTES,
 };
 use quorate_proto::{
@@ -57,8 +58,18 @@ impl Cluster for Server {
             call.caller.read_keys::<()>(Kind::Status(true)).await.map_err(status)?;
         }
         let nodes = self.context.handle.nodes().await.map_err(|error| status(ApiError::from(error)))?;
+        let quorum = self.context.handle.quorum().await.map_err(|error| status(ApiError::from(error)))?;
+        let view = self.context.handle.view().view;
+        // An agent without quorum lists all others, so that its clients find them. With quorum, it leaves out the nodes that the cluster
+        // has given up: those may be a cluster of their own after `force-new-cluster`.
+        let belongs = |name: &NodeName| {
+            quorum.granted.is_none()
+                || quorum.voters.iter().any(|voter| voter.name == *name)
+                || view.as_ref().is_some_and(|view| view.member(name).is_some())
+        };
         let is_listed = |node: &&NodeStatus| {
-            call.caller.is_listed(node, node.profile.etcd_url.rsplit('/').next().unwrap_or_default())
+            belongs(&node.name)
+                && call.caller.is_listed(node, node.profile.etcd_url.rsplit('/').next().unwrap_or_default())
         };
         let members = nodes.iter().filter(is_listed).map(member).collect();
         Ok(Response::new(pb::MemberListResponse { header: call.header(self.known_status().await.revision), members }))

@@ -86,7 +86,7 @@ impl Election for Server {
     }
 
     async fn resign(&self, request: Request<pb::ResignRequest>) -> RpcResult<pb::ResignResponse> {
-        let (call, request) = self.accept("Campaign", request).await?;
+        let (call, request) = self.accept("Resign", request).await?;
         let pb::LeaderKey { key, rev, .. } = leader_key(request.leader)?;
         let response = call.txn(&if_created(&key, rev, delete(&key))).await?;
         Ok(Response::new(pb::ResignResponse { header: response.header }))

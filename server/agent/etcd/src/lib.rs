@@ -62,9 +62,11 @@ pub async fn serve(
     let server = Server { context: Arc::clone(&context), feed: Arc::default(), budget: ResponseBudget::of_process() };
     let following = tokio::spawn(Arc::clone(&server.feed).run(Arc::clone(&context)));
     let (router, stopping) = (router::new(server, request_limit), context.stopping.clone());
+    // Calls that wait for locks must not fill a connection, or its client could release none.
+    let max_waiters = context.max_watchers;
     let serving = quorate_agent_api::serve_connections(listener, context, limits, tls, |connections| {
         let connections = connections.map_ok(LenientConnection::new);
-        server_builder(keepalive)
+        server_builder(keepalive, max_waiters)
             .initial_stream_window_size(STREAM_WINDOW)
             .initial_connection_window_size(CONNECTION_WINDOW)
             .serve_with_incoming_shutdown(router, connections, stopping.cancelled_owned())

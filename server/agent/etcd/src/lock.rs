@@ -18,7 +18,7 @@ impl Lock for Server {
     }
 
     async fn unlock(&self, request: Request<pb::UnlockRequest>) -> RpcResult<pb::UnlockResponse> {
-        let (call, request) = self.accept("Lock", request).await?;
+        let (call, request) = self.accept("Unlock", request).await?;
         let deletion = call.delete(DeleteRangeRequest { key: request.key, ..<_>::default() }).await?;
         Ok(Response::new(pb::UnlockResponse { header: deletion.header }))
     }

@@ -1,6 +1,6 @@
 //! Routes the requests of the port: gRPC to the services, and all others to the gateway.
 
-use std::convert::Infallible;
+use std::{convert::Infallible, sync::Arc};
 
 use futures_util::FutureExt;
 use hyper::{Request, Response, Version, header::CONTENT_TYPE};
@@ -19,7 +19,8 @@ use tower::{ServiceBuilder, ServiceExt, service_fn, util::BoxCloneSyncService};
 
 use crate::{
     Server,
-    budget::ShareSlot,
+    budget::{ShareSlot, call_places},
+    error::etcd_error,
     gateway::Gateway,
     methods::{method, unimplemented},
     watch::framing,
@@ -27,6 +28,8 @@ use crate::{
 
 /// Maximum size of a message in bytes, as in etcd: the largest write, and room for the rest of a transaction.
 const MAX_MESSAGE_BYTES: usize = 2 * 1024 * 1024;
+/// The methods that wait for their turn in a queue.
+const WAITING_PATHS: [&str; 2] = ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"];
 
 pub fn new(server: Server, request_limit: RequestLimitLayer) -> ApiService {
     let routes = Routes::new(KvServer::new(server.clone()))
@@ -43,16 +46,21 @@ pub fn new(server: Server, request_limit: RequestLimitLayer) -> ApiService {
     });
     let limit = request_limit.with_message_limit(MAX_MESSAGE_BYTES, too_large);
     let services = ServiceBuilder::new().layer(limit).layer(DeadlineLayer).service(routes);
-    let metrics = server.context.metrics().clone();
+    let (metrics, places) = (server.context.metrics().clone(), call_places());
     let grpc = BoxCloneSyncService::new(service_fn(move |request: Request<Body>| {
         let (services, metrics, method) = (services.clone(), metrics.clone(), method(request.uri().path()));
+        // A call that waits for a lock has the place of a watch.
+        let place = (!WAITING_PATHS.contains(&request.uri().path())).then(|| Arc::clone(&places).try_acquire_owned());
         async move {
             let Some(method) = method else {
                 let other =
                     || Status::unimplemented("this port serves etcd's protocol; Quorate's own API has another port");
                 return Ok::<_, Infallible>(unimplemented(request.uri().path()).unwrap_or_else(other).into_http());
             };
-            let response = services.oneshot(request).await?;
+            let response = match place.transpose() {
+                Ok(_place) => Box::pin(services.oneshot(request)).await?,
+                Err(_) => etcd_error(Code::ResourceExhausted, "too many requests").into_http(),
+            };
             let code =
                 response.headers().get(Status::GRPC_STATUS).map_or(Code::Ok, |code| Code::from_bytes(code.as_bytes()));
             metrics.count_etcd_request(method.name(), code == Code::Ok);

@@ -90,7 +90,8 @@ pub struct Context {
     /// Slots for quorum watchers. Anybody may watch quorum, so these streams must not use up the slots of other
     /// streams.
     quorum_watchers: Arc<Semaphore>,
-    max_watchers: usize,
+    /// Maximum number of watch streams.
+    pub max_watchers: usize,
     /// The memory for large changes of values.
     pub memory: MemoryBudget,
     /// The bits of features that the cluster is known to use.

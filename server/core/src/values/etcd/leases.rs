@@ -18,7 +18,7 @@ pub struct Lease {
     pub seconds: u64,
     /// Index of the log entry that granted the lease; 0 after a restore. Clients choose ids, and may use one again.
     pub index: u64,
-    /// False if a restored or forced cluster cannot tell whether the client has taken or lost keys.
+    /// False if the client may have lost keys by a restore, a forced cluster or an import.
     pub is_renewable: bool,
     /// Name of the account that was granted the lease, or empty.
     pub owner: Vec<u8>,

@@ -41,6 +41,7 @@ impl<M: Machine> LocalValues<M> {
         let found = match kind {
             Kind::Piece(query) => return Ok(self.payloads.piece(query)),
             Kind::Change(change) => self.change_keys(change, author).await?,
+            Kind::Lease(_) | Kind::ListLeases(_) if self.store().usage().etcd.is_incomplete => Err(Error::Incomplete),
             Kind::Lease(query) => self.key_lease(query, account).await?,
             Kind::ListLeases(is_restricted) => self.key_leases(is_restricted, account).await?,
             Kind::Read(_) if self.payloads.is_full() => return Err(RequestError::NotDone(Obstacle::Busy)),
@@ -83,7 +84,10 @@ impl<M: Machine> LocalValues<M> {
         let kind = wire::change(&change).ok_or_else(unexpected)?;
         change.disk_full = !self.take_space(change.encoded_len()).await;
         if change.disk_full {
-            if kind.adds_data() {
+            // Nothing else removes an incomplete import, which may have filled the disk.
+            let frees_space = self.store().usage().etcd.is_incomplete
+                && matches!(&kind, ChangeKind::Import(import) if import.replaces && import.expected_revision == 0);
+            if kind.adds_data() && !frees_space {
                 return Ok(Err(Error::NoSpace));
             }
             read_blocking(self.store(), Store::release_reserve_if_full).await;

@@ -94,6 +94,25 @@ fn s1_lease_of_a_lost_cluster_keeps_its_keys_for_its_time_but_is_never_renewed()
 }
 
 #[test]
+fn s1_repeated_import_renews_no_lease_after_a_client_has_written() {
+    let import = |store: &mut Store| {
+        let first = Import { replaces: true, has_more: true, source_revision: 9, ..Import::default() };
+        // The first attempt is interrupted.
+        store.apply(ChangeKind::Import(first.clone())).unwrap();
+        let expected_revision = store.apply(ChangeKind::Import(first)).unwrap().revision;
+        let last = Import { expected_revision, source_revision: 9, leases: [(5, 60)].into(), ..Import::default() };
+        store.apply(ChangeKind::Import(last)).unwrap();
+        store.pass(0);
+        (store.head().leases, [false, true].map(|renew| lease_is_alive(store, 5, renew)))
+    };
+    let mut store = Store::default();
+    assert_eq!([import(&mut store), import(&mut store)], [(1, [true, true]); 2]);
+    store.apply(ChangeKind::Grant { id: 6, seconds: 60 }).unwrap();
+    store.write(put("lock/5", b"", 5)).unwrap();
+    assert_eq!(import(&mut store), (1, [true, false]));
+}
+
+#[test]
 fn d4_import_changes_only_the_revisions_that_this_cluster_has_made() {
     let import = |store: &mut Store, revisions: [u64; 3]| {
         let key = |modified: u64| KeyValue {
