@@ -246,6 +246,18 @@ async fn c3_k4_agent_without_quorum_ends_streams_and_refuses_writes() {
 }
 
 #[tokio::test]
+async fn agent_that_starts_alone_gives_no_member_list() {
+    let (mut cluster, etcd) = start(3).await;
+    cluster.kill(&["n1", "n2", "n3"]);
+    cluster.restart(&["n1"]);
+    let list = async || ClusterClient::new(etcd.channel.clone()).member_list(pb::MemberListRequest::default()).await;
+    cluster.cli(&["n1"]).wait_for_output(&["status"], "missing: n2, n3").await;
+    assert_eq!(list().await.unwrap_err().message(), "etcdserver: no leader", "clients must keep their addresses");
+    cluster.restart(&["n2", "n3"]);
+    wait_until("all members", async || list().await.is_ok_and(|list| list.get_ref().members.len() == 3)).await;
+}
+
+#[tokio::test]
 async fn health_is_false_while_the_disks_of_a_majority_hang() {
     let mut plan = with_listeners(plan(3));
     let disks: Vec<_> = plan.specs()[1..].iter_mut().map(BrokenDisk::attach).collect();

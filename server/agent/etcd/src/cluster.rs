@@ -59,6 +59,12 @@ impl Cluster for Server {
         }
         let nodes = self.context.handle.nodes().await.map_err(|error| status(ApiError::from(error)))?;
         let quorum = self.context.handle.quorum().await.map_err(|error| status(ApiError::from(error)))?;
+        let is_known = |name: &NodeName| nodes.iter().any(|node| node.name == *name && node.identity.is_some());
+        let knows_voters = !quorum.voters.is_empty() && quorum.voters.iter().all(|voter| is_known(&voter.name));
+        // An agent that has started while it is cut off has not learnt the addresses of the others.
+        if quorum.granted.is_none() && !knows_voters {
+            return Err(Status::unavailable(NO_LEADER));
+        }
         let view = self.context.handle.view().view;
         // An agent without quorum lists all others, so that its clients find them. With quorum, it leaves out the nodes that the cluster
         // has given up: those may be a cluster of their own after `force-new-cluster`.
