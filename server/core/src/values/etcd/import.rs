@@ -38,20 +38,19 @@ impl Writer<'_> {
         }
         self.history_budget = None;
         if clears {
-            self.clear(entry)?;
-        }
-        for (id, seconds) in &import.leases {
-            let lease = Lease::new(*seconds, entry.index, "");
-            match Lease::get(self.tables, *id, LeaseUser::Any)? {
-                None => self.add_lease(*id, &lease)?,
-                Some(ended) if ended.seconds == 0 => {
-                    self.revoke(*id, &ended)?;
-                    self.add_lease(*id, &Lease { is_renewable: false, ..lease })?;
-                }
-                Some(_) => {}
-            }
+            self.delete_range(&KeyRange::default())?;
+            let mut all = Vec::new();
+            leases::for_each(self.tables, |id, lease| all.push((id, lease)))?;
+            all.iter().try_for_each(|(id, lease)| self.revoke(*id, lease))?;
         }
         let [first_own, last_own] = self.head.own_revisions;
+        // A client may have taken a lock here with a lease of the same id, and must notice that an import has removed it (S1).
+        let is_renewable = last_own == 0;
+        for (id, seconds) in &import.leases {
+            if Lease::get(self.tables, *id, LeaseUser::Any)?.is_none() {
+                self.add_lease(*id, &Lease { is_renewable, ..Lease::new(*seconds, entry.index, "") })?;
+            }
+        }
         for KeyValue { key, value, created, modified, version, lease } in &import.keys {
             self.delete_range(&KeyRange::key(key))?;
             // A client may know another value under such a revision, and must fail to compare it (D4).
@@ -63,22 +62,6 @@ impl Writer<'_> {
         self.head.is_incomplete = import.has_more;
         self.head.continue_after(import.source_revision);
         Ok(None)
-    }
-
-    /// Deletes all keys and leases. If clients have written since the last import, each lease stays as an expired one. Its client may
-    /// have lost a lock, and must not renew a lease with the same id from a later batch (S1).
-    fn clear(&mut self, entry: Entry) -> Result<()> {
-        let was_written = self.head.own_revisions[1] == self.head.revision;
-        self.delete_range(&KeyRange::default())?;
-        let mut all = Vec::new();
-        leases::for_each(self.tables, |id, lease| all.push((id, lease)))?;
-        for (id, lease) in all {
-            self.revoke(id, &lease)?;
-            if was_written || !lease.is_renewable {
-                self.add_lease(id, &Lease { is_renewable: false, ..Lease::new(0, entry.index, "") })?;
-            }
-        }
-        Ok(())
     }
 
     fn refusal_of_import(&self, import: &Import, clears: bool) -> Result<Option<Error>> {
@@ -97,10 +80,8 @@ impl Writer<'_> {
             }
         }
         let [bytes, leases] = if clears { [0; 2] } else { [self.head.quota_bytes(), self.head.leases] };
-        // The expired leases of the first batch stay until the last one.
-        let max_leases = if clears { MAX_LEASES } else { 2 * MAX_LEASES };
         let is_full = bytes + import.keys.iter().map(|key| key.size() as u64).sum::<u64>() > QUOTA_BYTES
-            || leases + new_leases.len() as u64 > max_leases;
+            || leases + new_leases.len() as u64 > MAX_LEASES;
         Ok(is_full.then_some(Error::NoSpace))
     }
 }

@@ -110,6 +110,9 @@ fn s1_repeated_import_renews_no_lease_after_a_client_has_written() {
     store.apply(ChangeKind::Grant { id: 6, seconds: 60 }).unwrap();
     store.write(put("lock/5", b"", 5)).unwrap();
     assert_eq!(import(&mut store), (1, [true, false]));
+    store.apply(ChangeKind::Import(Import { replaces: true, source_revision: 9, ..Import::default() })).unwrap();
+    store.pass(1000);
+    assert_eq!(import(&mut store), (1, [true, false]), "an import without the lease came between");
 }
 
 #[test]
