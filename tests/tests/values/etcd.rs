@@ -246,6 +246,34 @@ async fn c3_k4_agent_without_quorum_ends_streams_and_refuses_writes() {
 }
 
 #[tokio::test]
+async fn former_voters_neither_serve_nor_force_their_old_copies() {
+    let mut cluster = with_listeners(plan(5)).start_with_quorum().await;
+    let (etcd, cli) = (Etcd::at(cluster.agent("n5")), cluster.cli(&["n3"]));
+    for voters in [["n1", "n2", "n3"], ["n3", "n4", "n5"]] {
+        cli.wait_for_success(&[&["voters", "pin"], &voters[..]].concat()).await;
+        for name in ["n1", "n2"] {
+            wait_until("the voters", async || cluster.voters(name).await == voters).await;
+        }
+        wait_for("a write", MAX_WAIT, async || etcd.put("/a", voters[0].as_bytes(), 0).await).await;
+    }
+    // A transition makes each member store its state.
+    cluster.kill_and_agree("n4").await;
+    cluster.kill(&["n1", "n2", "n3", "n5"]);
+    for name in ["n1", "n2"] {
+        cluster.restart(&[name]);
+        let agent = cluster.agent(name);
+        let is_refused = async || {
+            let forced = agent.client().force_new_cluster("", true).await;
+            forced.expect_err("the copy lacks a write").to_string().contains("does not vote")
+        };
+        wait_until("a refusal", is_refused).await;
+        let read = Etcd::at(agent).range(pb::RangeRequest { serializable: true, ..under("/") }).await;
+        assert_eq!(read.unwrap_err().message(), "etcdserver: no leader");
+        cluster.kill(&[name]);
+    }
+}
+
+#[tokio::test]
 async fn agent_that_starts_alone_gives_no_member_list() {
     let (mut cluster, etcd) = start(3).await;
     cluster.kill(&["n1", "n2", "n3"]);

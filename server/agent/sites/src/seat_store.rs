@@ -239,6 +239,7 @@ fn promises(from: pb::SeatPromises) -> Result<DurableState, WireError> {
         evictions: parts::evictions(from.evictions.unwrap_or_default())?.into_iter().collect(),
         cluster: parts::maybe_uid("promises.cluster_uid", &from.cluster_uid)?,
         features_used: Features(from.features_used),
+        ..DurableState::default()
     })
 }
 

@@ -31,6 +31,9 @@ pub struct DurableState {
     pub cluster: Option<ClusterUid>,
     /// The features that this cluster uses. An agent that lacks one must not use this node's data.
     pub features_used: Features,
+    /// Index of the log entry with the last voters that this node received before it lost its vote; 0 for none. While its
+    /// log has no later voters, its copy of the database is outdated.
+    pub outdated_voters_index: u64,
 }
 
 /// An event for the node.

@@ -89,6 +89,9 @@ impl Node {
             Q::Suffrage(suffrage) => {
                 self.integration(|integration, out| integration.set_suffrage(now, suffrage, out));
             }
+            Q::Persist => self.integration(|integration, out| {
+                integration.persist(out);
+            }),
             Q::NeededLinks(voters) => {
                 self.voter_peers = voters;
                 self.update_needed_links(now.at);

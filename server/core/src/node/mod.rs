@@ -141,7 +141,7 @@ impl Node {
                 durable.cluster,
                 durable.features_used,
             ),
-            quorum: Quorum::new(&settings, durable.cluster),
+            quorum: Quorum::new(&settings, durable.cluster).with_outdated_voters_index(durable.outdated_voters_index),
             recovery: Recovery::new(&settings),
             coordination: Coordination::new(&settings, durable.cluster, durable.promised),
             quorum_summary: QuorumSummary::default(),
@@ -506,10 +506,9 @@ impl Node {
             }),
             I::Persist { number, promised, evictions, cluster, features_used } => {
                 self.channels.set_promised(promised);
-                out.push(Effect::Persist {
-                    number,
-                    durable: DurableState { promised, evictions, cluster, features_used },
-                });
+                let outdated_voters_index = self.quorum.outdated_voters_index();
+                let durable = DurableState { promised, evictions, cluster, features_used, outdated_voters_index };
+                out.push(Effect::Persist { number, durable });
             }
             I::FeaturesUsed(features) => self.on_features_used(features, out),
             I::NeededLinks { links } => {

@@ -139,12 +139,6 @@ impl Quorum {
         Ok(to)
     }
 
-    /// Returns whether this node has a copy of the database, with or without a vote.
-    pub fn has_copy(&self) -> bool {
-        self.state.cluster == self.cluster
-            && (self.state.is_voter(&self.me.id) || self.state.learners.contains_key(&self.me.id))
-    }
-
     /// Checks that this node may create a new cluster. Returns the view and the old cluster.
     pub fn may_refound(&self, now: Now) -> Result<(Arc<ViewRecord>, ClusterUid), NotRefounded> {
         let Some(view) = self.stable_since.and_then(|_| self.view.clone()) else {
@@ -201,6 +195,7 @@ impl Quorum {
         self.switch = None;
         self.end_own_grant();
         self.known_voters = KnownVoters::default();
+        self.outdated_voters_index = 0;
     }
 }
 
@@ -221,9 +216,10 @@ mod tests {
     use super::*;
     use crate::{
         database::{Applied, ChangeKind},
-        quorum::consensus::State,
+        quorum::consensus::{Fact, State},
         settings::Settings,
         types::{Boot, Epoch, Grant, Incarnation, Instant, Member, NodeName, ViewId, VoterSets, WallTime},
+        wire::Payload,
     };
 
     fn node(number: u8) -> Identity {
@@ -255,6 +251,32 @@ mod tests {
         quorum.complete_move(&mut out);
         out.retain(|effect| matches!(effect, Effect::Send { .. }));
         assert_eq!(out, [send(&node(2).name, QuorumMessage::Refounded { from, to })]);
+    }
+
+    #[test]
+    fn former_voter_forces_no_cluster_until_its_log_goes_on() {
+        let (cluster, now) = (Some(ClusterUid([7; 16])), Now { at: Instant::from_nanos(1), wall: WallTime(1) });
+        let voters = vec![(1..=3).map(node).map(|node| (node.id, node.name)).collect()];
+        let state = State { cluster, confirmed: true, voters, voters_index: 5, ..State::default() };
+        let start = |outdated_index| {
+            let quorum = Quorum::new(&Settings::new("c", node(1), Vec::new()), cluster);
+            let mut quorum = quorum.with_outdated_voters_index(outdated_index);
+            quorum.on_consensus_event(now, Fact::State(state.clone()), &mut Vec::new());
+            (quorum.view, quorum.stable_since) = (Some(view(1)), Some(now.at));
+            quorum
+        };
+        let copy = |quorum: &Quorum| (quorum.may_refound(now).err(), quorum.has_database());
+        let (mut quorum, mut out) = (start(0), Vec::new());
+        assert_eq!(copy(&quorum), (None, true));
+
+        let voters = (3..=5).map(node).map(|node| Voter { id: node.id, name: node.name }).collect();
+        quorum.on_message(now, &node(3), Payload::Quorum(QuorumMessage::Voters { index: 9, voters }), &mut out);
+        assert!(out.contains(&Effect::Persist));
+        let mut restarted = start(quorum.outdated_voters_index());
+        assert_eq!([copy(&quorum), copy(&restarted)], [(Some(NotRefounded::NonVoter), false); 2]);
+
+        restarted.on_consensus_event(now, Fact::State(State { voters_index: 12, ..state.clone() }), &mut out);
+        assert_eq!(copy(&restarted), (None, true));
     }
 
     #[test]

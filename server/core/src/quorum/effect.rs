@@ -31,6 +31,8 @@ pub enum Effect {
     Bootstrapping(Option<ClusterUid>),
     /// Report to all nodes whether this node votes.
     Suffrage(Suffrage),
+    /// Write the durable state, of which this layer has changed its part.
+    Persist,
     /// Links to these peers are needed, and their silence must be noticed soon.
     NeededLinks(BTreeSet<NodeName>),
     /// Arm the timer of the quorum layer.

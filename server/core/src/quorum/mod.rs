@@ -20,6 +20,7 @@
 mod bootstrap;
 pub mod connectivity;
 pub mod consensus;
+mod copy;
 mod effect;
 mod election;
 mod electorate;
@@ -107,6 +108,8 @@ pub struct Quorum {
     refounding: Option<ClusterMove>,
     /// The newest voters that this node knows, from its own log or from others.
     known_voters: KnownVoters,
+    /// Index of the voters in this node's log when it learned that it is no longer a voter; 0 if it never has.
+    outdated_voters_index: u64,
     suffrage: Suffrage,
     /// Numbers for requests to consensus.
     last_number: u64,
@@ -154,6 +157,7 @@ impl Quorum {
             pending_record: None,
             refounding: None,
             known_voters: KnownVoters::default(),
+            outdated_voters_index: 0,
             suffrage: Suffrage::default(),
             last_number: settings.first_number(),
             right: Right::default(),
@@ -445,6 +449,7 @@ impl Quorum {
         self.count_votes(now);
         self.announce_grant(now, out);
         self.update_suffrage(out);
+        self.mark_outdated_copy(out);
         self.update_priority_links(out);
         self.publish_leases(now, out);
         self.arm_timer(now, out);

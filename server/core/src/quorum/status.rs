@@ -87,11 +87,6 @@ impl Quorum {
         self.cluster
     }
 
-    /// Whether this node has a copy of the database that is kept up to date.
-    pub fn has_database(&self) -> bool {
-        self.suffrage != Suffrage::NonVoter && self.state.cluster.is_some() && self.state.cluster == self.cluster
-    }
-
     /// The voters, as far as known, and the index of the log entry that made them voters.
     pub fn voters(&self) -> (u64, &[Voter]) {
         (self.known_voters.index, &self.known_voters.list)

@@ -143,9 +143,10 @@ fn refusal_error(reason: NotRefounded) -> ApiError {
         NotRefounded::Majority => {
             ("majority", "most voters are in the view: the cluster has quorum, or will regain it without force")
         }
-        NotRefounded::NonVoter => {
-            ("satellite", "this node does not vote, so it has no copy of the cluster database: use a remaining voter")
-        }
+        NotRefounded::NonVoter => (
+            "satellite",
+            "this node does not vote, so it has no current copy of the cluster database: use a remaining voter, or restore a backup",
+        ),
     };
     ApiError::ClusterState { state, text }
 }

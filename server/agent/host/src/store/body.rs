@@ -50,6 +50,8 @@ struct IdentityMessage {
     journal_frames: u32,
     #[prost(message, repeated, tag = "12")]
     known_starts: Vec<StartMessage>,
+    #[prost(uint64, tag = "13")]
+    outdated_voters_index: u64,
 }
 
 #[derive(Message)]
@@ -114,6 +116,7 @@ impl IdentityFile {
             journal_frames: self.watermark.1,
             known_starts: self.known_starts.iter().map(StartMessage::of).collect(),
             features_used: self.durable.features_used.0,
+            outdated_voters_index: self.durable.outdated_voters_index,
             promised: self.durable.promised.0,
             evictions: evictions.collect(),
             cluster_uid: self.durable.cluster.map(|cluster| cluster.0.to_vec()).unwrap_or_default(),
@@ -147,6 +150,7 @@ impl IdentityFile {
                 evictions: evictions.collect::<Result<_, String>>()?,
                 cluster,
                 features_used: Features(message.features_used),
+                outdated_voters_index: message.outdated_voters_index,
             },
         })
     }

@@ -28,6 +28,7 @@ fn sample() -> DurableState {
         evictions: vec![eviction(name("n2"), true), eviction(name("n3"), false)],
         cluster: Some(ClusterUid([9; 16])),
         features_used: quorate_core::types::Features(5),
+        outdated_voters_index: 12,
     }
 }
 

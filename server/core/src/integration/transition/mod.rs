@@ -354,7 +354,7 @@ impl Integration {
     }
 
     /// Writes the durable data, and returns the number of the write.
-    pub(super) fn persist(&mut self, out: Out<'_>) -> u64 {
+    pub fn persist(&mut self, out: Out<'_>) -> u64 {
         self.last_write += 1;
         let evictions = self.evictions.all();
         let (number, promised, cluster) = (self.last_write, self.promised, self.cluster);
