@@ -29,9 +29,9 @@ pub enum Failure {
     /// A call to the source of a copy failed.
     #[error("etcd cannot be read, so nothing was changed: {}", .0.to_string().replace("; the change may have been made", ""))]
     Etcd(Error),
-    /// The source of a copy exceeds a limit.
+    /// The source of a copy exceeds a limit, or no longer has the revision that is being read.
     #[error("{0}; nothing was changed")]
-    DoesNotFit(String),
+    CannotCopy(String),
     /// A backup that an agent sent does not pass its check.
     #[error("the agent sent an unusable backup: {0}")]
     BadBackup(quorate_backup::Error),
@@ -190,7 +190,7 @@ impl Failure {
             }
             Self::Usage(_) => 2,
             Self::NotFound(_) => 4,
-            Self::EndsQuorum(_) | Self::UpgradeBlocked(_) | Self::ImportIncomplete(_) | Self::DoesNotFit(_) => 5,
+            Self::EndsQuorum(_) | Self::UpgradeBlocked(_) | Self::ImportIncomplete(_) | Self::CannotCopy(_) => 5,
             Self::LeaveUnconfirmed(_) | Self::NotRecovered(_) => 6,
             Self::NoQuorum => 7,
             Self::NotGranted(_) | Self::NameHeld(_) => 8,

@@ -439,6 +439,25 @@ async fn copy_keeps_revisions_and_leases_and_replaces_only_when_asked() {
 }
 
 #[tokio::test]
+async fn copy_names_a_compaction_during_its_read() {
+    let (cluster, source) = start(1).await;
+    let compact = async {
+        loop {
+            let revision = source.put("/a", b"", 0).await.unwrap();
+            source.kv().compact(pb::CompactionRequest { revision, physical: false }).await.unwrap();
+        }
+    };
+    let (cli, args) = (cluster.cli(&["n1"]), ["value", "copy-etcd", "--dry-run", "--from", &source.address]);
+    let fail = wait_for("a failed copy", MAX_WAIT, async || {
+        Some(cli.run(&args).await).filter(|output| output.stdout.is_empty()).ok_or("it has succeeded")
+    });
+    tokio::select! {
+        () = compact => {}
+        output = fail => output.assert_exit(5, "during the read: stop its clients"),
+    }
+}
+
+#[tokio::test]
 async fn prometheus_discovers_members_and_names_only_from_current_data() {
     let mut cluster = plan(3).flags(&["--label=rack.id=7"]).start_with_quorum().await;
     let session =

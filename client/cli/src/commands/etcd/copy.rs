@@ -93,7 +93,7 @@ async fn read(
             let (size, is_short) =
                 (key.key.len() + key.value.len(), leases.get(&key.lease).is_some_and(|ttl| *ttl < SHORT_LEASE_SECONDS));
             if size > MAX_KEY_BYTES {
-                return Err(Failure::DoesNotFit(format!(
+                return Err(Failure::CannotCopy(format!(
                     "the key '{}' has {size} bytes with its value, and the limit is 1.5 MiB",
                     name(&key.key)
                 )));
@@ -103,7 +103,7 @@ async fn read(
         }
         let lease_count = leases.values().filter(|seconds| **seconds > 0).count();
         if bytes > QUOTA_BYTES || lease_count > MAX_LEASES {
-            return Err(Failure::DoesNotFit(
+            return Err(Failure::CannotCopy(
                 "etcd has more than 2 GiB of keys, or more than 100,000 leases".to_owned(),
             ));
         }
