@@ -31,7 +31,7 @@ pub enum NotRefounded {
     Transition,
     /// The cluster was never formed.
     Unformed,
-    /// This node has no copy of the cluster database: it is neither a voter nor a learner.
+    /// This node has no copy of the cluster database: it never was a voter or a learner.
     NonVoter,
     /// A majority of the voters is in the view, so the view has quorum or will get it.
     Majority,
@@ -148,11 +148,16 @@ impl Quorum {
         if self.refounding.as_ref().is_some_and(|next| !next.founder) {
             return Err(NotRefounded::Transition);
         }
-        if !self.has_copy() {
+        if !self.has_any_copy() {
             return Err(NotRefounded::NonVoter);
         }
         let is_present = |id: &NodeId| view.members.iter().any(|member| member.identity.id == *id);
-        if self.granted(now).is_some() || has_majority(&self.state.configs(), is_present) {
+        let mut configs = if self.has_copy() { self.state.configs() } else { Vec::new() };
+        // This node's log may lack the latest change of voters.
+        if configs.is_empty() || self.known_voters.index > self.state.voters_index {
+            configs.push(self.known_voters.list.iter().map(|voter| voter.id).collect());
+        }
+        if self.granted(now).is_some() || has_majority(&configs, is_present) {
             return Err(NotRefounded::Majority);
         }
         Ok((view, from))
@@ -254,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn former_voter_forces_no_cluster_until_its_log_goes_on() {
+    fn copy_of_a_former_voter_is_outdated_until_its_log_goes_on() {
         let (cluster, now) = (Some(ClusterUid([7; 16])), Now { at: Instant::from_nanos(1), wall: WallTime(1) });
         let voters = vec![(1..=3).map(node).map(|node| (node.id, node.name)).collect()];
         let state = State { cluster, confirmed: true, voters, voters_index: 5, ..State::default() };
@@ -265,18 +270,20 @@ mod tests {
             (quorum.view, quorum.stable_since) = (Some(view(1)), Some(now.at));
             quorum
         };
-        let copy = |quorum: &Quorum| (quorum.may_refound(now).err(), quorum.has_database());
+        let copy = |quorum: &Quorum| (quorum.has_copy(), quorum.has_database());
         let (mut quorum, mut out) = (start(0), Vec::new());
-        assert_eq!(copy(&quorum), (None, true));
+        assert_eq!(copy(&quorum), (true, true));
 
         let voters = (3..=5).map(node).map(|node| Voter { id: node.id, name: node.name }).collect();
         quorum.on_message(now, &node(3), Payload::Quorum(QuorumMessage::Voters { index: 9, voters }), &mut out);
         assert!(out.contains(&Effect::Persist));
         let mut restarted = start(quorum.outdated_voters_index());
-        assert_eq!([copy(&quorum), copy(&restarted)], [(Some(NotRefounded::NonVoter), false); 2]);
+        assert_eq!([copy(&quorum), copy(&restarted)], [(false, false); 2]);
+        quorum.view = Some(view(2));
+        assert!(quorum.may_refound(now).is_ok(), "two former voters are no majority");
 
         restarted.on_consensus_event(now, Fact::State(State { voters_index: 12, ..state.clone() }), &mut out);
-        assert_eq!(copy(&restarted), (None, true));
+        assert_eq!(copy(&restarted), (true, true));
     }
 
     #[test]

@@ -19,6 +19,11 @@ impl Quorum {
         self.state.cluster == self.cluster && self.is_in_own_log() && !self.is_copy_outdated()
     }
 
+    /// Returns whether this node has a copy that may be outdated. After a disaster, that is better than none.
+    pub(super) fn has_any_copy(&self) -> bool {
+        self.state.cluster == self.cluster && !self.state.voters.is_empty()
+    }
+
     /// Returns the value for [`DurableState::outdated_voters_index`](crate::DurableState::outdated_voters_index).
     pub fn outdated_voters_index(&self) -> u64 {
         self.outdated_voters_index

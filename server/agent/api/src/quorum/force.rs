@@ -22,6 +22,8 @@ use crate::shared::{
 
 /// Timeout for the new cluster to get quorum.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
+/// The consequence at a former voter.
+const OUTDATED_COPY: &str = "this node has lost its vote, and its copy ends there: ALL changes since then are lost; a remaining voter or a backup may have them";
 
 /// Forms the new cluster, or only reports the consequences.
 ///
@@ -41,9 +43,10 @@ pub async fn force(caller: &Caller, request: ForceNewClusterRequest) -> Result<F
         check_disk(caller).await?;
     }
     may_force.map_err(refusal_error)?;
-    let uses_proofs = caller.stale_database().await?.uses_proofs();
+    let database = caller.handle.last_database().await?.ok_or(ApiError::QuorumLost)?;
+    let is_outdated = !caller.handle.inspect(|node| node.has_copy()).await?;
     if !request.dry_run {
-        sleep(delay_before_skip(caller.stale_database().await?.epoch, wall())).await;
+        sleep(delay_before_skip(database.epoch, wall())).await;
     }
     check_disk(caller).await?;
     if let Some(name) = member_ahead_of(&caller.handle, &caller.info.identity.name)
@@ -78,11 +81,15 @@ pub async fn force(caller: &Caller, request: ForceNewClusterRequest) -> Result<F
     if now.cluster != Some(cluster) {
         return Err(ApiError::ForcePending);
     }
+    let mut consequences = consequences(&lost_voters, database.uses_proofs(), caller.info.level > 0);
+    if is_outdated {
+        consequences.insert(0, OUTDATED_COPY.into());
+    }
     Ok(ForceNewClusterResponse {
         header: caller.header(),
         cluster_uid: cluster.to_string(),
         members: members.into_iter().map(|(_, name)| name).collect(),
-        consequences: consequences(&lost_voters, uses_proofs, caller.info.level > 0),
+        consequences,
         lost_voters: lost_voters.into_iter().collect(),
         quorum: Some(quorum::quorum(&now)),
     })
@@ -145,7 +152,7 @@ fn refusal_error(reason: NotRefounded) -> ApiError {
         }
         NotRefounded::NonVoter => (
             "satellite",
-            "this node does not vote, so it has no current copy of the cluster database: use a remaining voter, or restore a backup",
+            "this node does not vote, so it has no copy of the cluster database: use a remaining voter, or restore a backup",
         ),
     };
     ApiError::ClusterState { state, text }

@@ -9,7 +9,7 @@ use std::{
 };
 
 use quorate_core::{
-    Outcome, Readiness,
+    Node, Outcome, Readiness,
     access::AccessState,
     coordination::WaitUntil,
     database::{Database, Rules},
@@ -83,8 +83,8 @@ pub(super) enum Request {
     Distrust { reply: oneshot::Sender<u32> },
     /// Send a request to a node, or to the leader.
     Send { to: Option<NodeName>, request: requests::Request, reply: oneshot::Sender<Reply> },
-    /// Get the database, if this node keeps its copy up to date. With `allows_stale`, any copy will do.
-    Database { allows_stale: bool, reply: oneshot::Sender<Option<Database>> },
+    /// Get the database, if `is_usable` accepts this node's copy.
+    Database { is_usable: fn(&Node) -> bool, reply: oneshot::Sender<Option<Database>> },
     /// Form the cluster anew.
     Refound { reply: oneshot::Sender<Result<Outcome, HandleError>> },
     /// Get the history of views after a cursor.
@@ -361,7 +361,7 @@ impl Handle {
     /// # Errors
     /// [`HandleError::Stopping`].
     pub async fn database(&self) -> Result<Option<Database>, HandleError> {
-        self.call(|reply| Request::Database { allows_stale: false, reply }).await
+        self.call(|reply| Request::Database { is_usable: Node::has_current_database, reply }).await
     }
 
     /// Returns this node's copy of the database, also if the node does not vote.
@@ -369,7 +369,16 @@ impl Handle {
     /// # Errors
     /// [`HandleError::Stopping`].
     pub async fn stale_database(&self) -> Result<Option<Database>, HandleError> {
-        self.call(|reply| Request::Database { allows_stale: true, reply }).await
+        self.call(|reply| Request::Database { is_usable: |node| node.has_current_database() || node.has_copy(), reply })
+            .await
+    }
+
+    /// Returns this node's copy of the database, also if that ends where the node has lost its vote.
+    ///
+    /// # Errors
+    /// [`HandleError::Stopping`].
+    pub async fn last_database(&self) -> Result<Option<Database>, HandleError> {
+        self.call(|reply| Request::Database { is_usable: |_| true, reply }).await
     }
 
     /// Watches the rules in this node's copy of the database. Only voters keep that copy up to date.

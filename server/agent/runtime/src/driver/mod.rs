@@ -496,11 +496,7 @@ impl<T: Connections> Driver<T> {
                 let _ = reply.send(nodes);
             }
             Request::Send { to, request, reply } => self.send_request(to, request, reply),
-            Request::Database { allows_stale, reply }
-                if self.node.has_current_database() || allows_stale && self.node.has_copy() =>
-            {
-                self.consensus.copy_database(reply)
-            }
+            Request::Database { is_usable, reply } if is_usable(&self.node) => self.consensus.copy_database(reply),
             Request::Database { reply, .. } => drop(reply.send(None)),
             Request::Refound { reply } => self.start_command(reply, |caller_id| Command::Refound { caller_id }),
             Request::Distrust { reply } => drop(reply.send(self.node.distrust())),
