@@ -47,21 +47,33 @@ impl Client {
     /// never formed, or when there are durable values and no endpoint votes; `QUORUM_LOST` at a node that does not
     /// vote.
     ///
-    /// If no endpoint has quorum, the backup comes from the endpoint with the highest revision of the values.
+    /// If no endpoint has quorum, the backup comes from the endpoint with the newest copy.
     pub async fn read_backup(&self) -> Result<BackupReader, Error> {
         let first = self.begin_backup_at_voter().await?;
         if !first.is_stale || self.pool.len() == 1 {
             return Ok(first);
         }
-        let revision = |client: Self| async move {
-            let response = client.value_with(ANY_PATH, ReadOptions::new().local(true)).await.ok()?;
-            Some((response.header?.revision, client))
-        };
-        match join_all(self.each().map(revision)).await.into_iter().flatten().max_by_key(|(revision, _)| *revision) {
-            Some((_, newest)) if newest.pool.name(0) != first.pool.name(first.index) => {
-                Ok(newest.begin_backup().await.unwrap_or(first))
+        let first_index = first.index;
+        let mut first = Some(first);
+        let candidates = self.each().enumerate().map(|(index, client)| {
+            let begun = first.take_if(|_| index == first_index);
+            async move {
+                let mut reader = match begun {
+                    Some(reader) => reader,
+                    None => BackupReader { pool: self.pool.clone(), index, ..client.begin_backup().await? },
+                };
+                if reader.revisions[1] == 0 {
+                    // An agent before 0.4.0 does not announce its revisions.
+                    let read = client.value_with(ANY_PATH, ReadOptions::new().local(true)).await;
+                    reader.revisions[0] = read.ok().and_then(|read| read.header).map_or(0, |header| header.revision);
+                }
+                Ok::<_, Error>(reader)
             }
-            _ => Ok(first),
+        });
+        let readers = join_all(candidates).await.into_iter().flatten();
+        match readers.max_by_key(|reader| (!reader.is_stale, reader.revisions, reader.index == first_index)) {
+            Some(newest) => Ok(newest),
+            None => self.begin_backup_at_voter().await,
         }
     }
 
@@ -93,6 +105,11 @@ impl Client {
         let (first, messages) = outcome.result?;
         Ok(BackupReader {
             total_bytes: first.total_bytes,
+            revisions: [
+                first.values_revision,
+                first.etcd_revision,
+                first.header.as_ref().map_or(0, |header| header.revision),
+            ],
             is_stale: first.header.is_some_and(|header| header.stale),
             received: 0,
             first_chunk: Some(first.chunk),
@@ -165,6 +182,8 @@ impl Client {
 pub struct BackupReader {
     total_bytes: u64,
     is_stale: bool,
+    /// The revisions of the values, of etcd's keys and of the cluster database.
+    revisions: [u64; 3],
     received: u64,
     first_chunk: Option<Vec<u8>>,
     messages: Streaming<v1::BackupResponse>,

@@ -1107,6 +1107,9 @@ pub struct EtcdStatus {
     /// True while an import lacks its last batch.
     #[prost(bool, tag = "8")]
     pub incomplete: bool,
+    /// True if a client may ever have changed a key.
+    #[prost(bool, tag = "9")]
+    pub written: bool,
 }
 impl ::prost::Name for EtcdStatus {
     const NAME: &'static str = "EtcdStatus";
@@ -1822,6 +1825,9 @@ pub struct BackupValues {
     /// True if a copy of etcd's keys lacked its end.
     #[prost(bool, tag = "4")]
     pub etcd_copy_incomplete: bool,
+    /// Revision of the keys of etcd's clients.
+    #[prost(uint64, tag = "5")]
+    pub etcd_revision: u64,
 }
 impl ::prost::Name for BackupValues {
     const NAME: &'static str = "BackupValues";

@@ -14687,6 +14687,10 @@ pub struct ImportEtcdKeysResponse {
     /// Cluster state that this response reflects.
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
+    /// True if the imported leases end after one time to live, because clients have written to this cluster before. A
+    /// client that has lost a lock to the import then notices that at its next renewal.
+    #[prost(bool, tag = "2")]
+    pub leases_end: bool,
 }
 /// Generated client implementations.
 pub mod etcd_service_client {
@@ -19095,6 +19099,13 @@ pub struct BackupResponse {
     /// Size of the whole file in bytes.
     #[prost(uint64, tag = "3")]
     pub total_bytes: u64,
+    /// Revision of the durable values in the backup; 0 from agents before 0.4.0.
+    #[prost(uint64, tag = "4")]
+    pub values_revision: u64,
+    /// Revision of the keys of etcd's clients in the backup; 0 from agents before 0.4.0. Of two stale backups of one
+    /// cluster, the newer one has no lower revision.
+    #[prost(uint64, tag = "5")]
+    pub etcd_revision: u64,
 }
 /// One message of the client's stream to Restore.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -1069,7 +1069,12 @@ type BackupResponse struct {
 	// Next piece of the file: at most 64 KiB.
 	Chunk []byte `protobuf:"bytes,2,opt,name=chunk,proto3" json:"chunk,omitempty"`
 	// Size of the whole file in bytes.
-	TotalBytes    uint64 `protobuf:"varint,3,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
+	TotalBytes uint64 `protobuf:"varint,3,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
+	// Revision of the durable values in the backup; 0 from agents before 0.4.0.
+	ValuesRevision uint64 `protobuf:"varint,4,opt,name=values_revision,json=valuesRevision,proto3" json:"values_revision,omitempty"`
+	// Revision of the keys of etcd's clients in the backup; 0 from agents before 0.4.0. Of two stale backups of one
+	// cluster, the newer one has no lower revision.
+	EtcdRevision  uint64 `protobuf:"varint,5,opt,name=etcd_revision,json=etcdRevision,proto3" json:"etcd_revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1121,6 +1126,20 @@ func (x *BackupResponse) GetChunk() []byte {
 func (x *BackupResponse) GetTotalBytes() uint64 {
 	if x != nil {
 		return x.TotalBytes
+	}
+	return 0
+}
+
+func (x *BackupResponse) GetValuesRevision() uint64 {
+	if x != nil {
+		return x.ValuesRevision
+	}
+	return 0
+}
+
+func (x *BackupResponse) GetEtcdRevision() uint64 {
+	if x != nil {
+		return x.EtcdRevision
 	}
 	return 0
 }
@@ -1402,12 +1421,14 @@ const file_quorate_v1_admin_proto_rawDesc = "" +
 	"\x12SetSettingResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\"6\n" +
 	"\rBackupRequest\x12%\n" +
-	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"{\n" +
+	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\xc9\x01\n" +
 	"\x0eBackupResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x14\n" +
 	"\x05chunk\x18\x02 \x01(\fR\x05chunk\x12\x1f\n" +
 	"\vtotal_bytes\x18\x03 \x01(\x04R\n" +
-	"totalBytes\"i\n" +
+	"totalBytes\x12'\n" +
+	"\x0fvalues_revision\x18\x04 \x01(\x04R\x0evaluesRevision\x12#\n" +
+	"\retcd_revision\x18\x05 \x01(\x04R\fetcdRevision\"i\n" +
 	"\x0eRestoreRequest\x12\x14\n" +
 	"\x05chunk\x18\x01 \x01(\fR\x05chunk\x12(\n" +
 	"\x10from_cluster_uid\x18\x02 \x01(\tR\x0efromClusterUid\x12\x17\n" +

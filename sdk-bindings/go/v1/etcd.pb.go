@@ -410,7 +410,10 @@ func (x *ImportEtcdKeysRequest) GetMore() bool {
 type ImportEtcdKeysResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Cluster state that this response reflects.
-	Header        *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// True if the imported leases end after one time to live, because clients have written to this cluster before. A
+	// client that has lost a lock to the import then notices that at its next renewal.
+	LeasesEnd     bool `protobuf:"varint,2,opt,name=leases_end,json=leasesEnd,proto3" json:"leases_end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -452,6 +455,13 @@ func (x *ImportEtcdKeysResponse) GetHeader() *ResponseHeader {
 	return nil
 }
 
+func (x *ImportEtcdKeysResponse) GetLeasesEnd() bool {
+	if x != nil {
+		return x.LeasesEnd
+	}
+	return false
+}
+
 var File_quorate_v1_etcd_proto protoreflect.FileDescriptor
 
 const file_quorate_v1_etcd_proto_rawDesc = "" +
@@ -485,9 +495,11 @@ const file_quorate_v1_etcd_proto_rawDesc = "" +
 	"\x0fsource_revision\x18\x03 \x01(\x04R\x0esourceRevision\x12-\n" +
 	"\x06leases\x18\x04 \x03(\v2\x15.quorate.v1.EtcdLeaseR\x06leases\x12'\n" +
 	"\x04keys\x18\x05 \x03(\v2\x13.quorate.v1.EtcdKeyR\x04keys\x12\x12\n" +
-	"\x04more\x18\x06 \x01(\bR\x04more\"L\n" +
+	"\x04more\x18\x06 \x01(\bR\x04more\"k\n" +
 	"\x16ImportEtcdKeysResponse\x122\n" +
-	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header2\xc5\x01\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1d\n" +
+	"\n" +
+	"leases_end\x18\x02 \x01(\bR\tleasesEnd2\xc5\x01\n" +
 	"\vEtcdService\x12W\n" +
 	"\fListEtcdKeys\x12\x1f.quorate.v1.ListEtcdKeysRequest\x1a .quorate.v1.ListEtcdKeysResponse\"\x04\xe8\xe0\x18\x03\x12]\n" +
 	"\x0eImportEtcdKeys\x12!.quorate.v1.ImportEtcdKeysRequest\x1a\".quorate.v1.ImportEtcdKeysResponse\"\x04\xe8\xe0\x18\bB|\n" +

@@ -100,6 +100,7 @@ impl Decoder {
             value_count: None,
             revision: head.values.map(|values| values.revision),
             stale: head.stale,
+            etcd_revision: head.values.map_or(0, |values| values.etcd_revision),
             etcd_lease_count: head.values.map_or(0, |values| values.etcd_lease_count),
             etcd_copy_incomplete: head.values.is_some_and(|values| values.etcd_copy_incomplete),
         };

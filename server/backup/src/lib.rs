@@ -68,6 +68,8 @@ pub struct Summary {
     pub revision: Option<u64>,
     /// Whether the agent could not confirm that its copy was current.
     pub stale: bool,
+    /// Revision of the keys of etcd's clients; 0 before 0.4.0.
+    pub etcd_revision: u64,
     /// Number of leases of etcd's clients.
     pub etcd_lease_count: u64,
     /// Whether the backup was made during a copy of etcd's keys, and has only a part of them.

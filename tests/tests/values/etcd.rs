@@ -246,7 +246,7 @@ async fn c3_k4_agent_without_quorum_ends_streams_and_refuses_writes() {
 }
 
 #[tokio::test]
-async fn former_voters_neither_serve_nor_force_their_old_copies() {
+async fn former_voters_do_not_serve_their_old_copies_and_warn_before_a_forced_cluster() {
     let mut cluster = with_listeners(plan(5)).start_with_quorum().await;
     let (etcd, cli) = (Etcd::at(cluster.agent("n5")), cluster.cli(&["n3"]));
     for voters in [["n1", "n2", "n3"], ["n3", "n4", "n5"]] {
@@ -262,14 +262,34 @@ async fn former_voters_neither_serve_nor_force_their_old_copies() {
     for name in ["n1", "n2"] {
         cluster.restart(&[name]);
         let agent = cluster.agent(name);
-        let is_refused = async || {
-            let forced = agent.client().force_new_cluster("", true).await;
-            forced.expect_err("the copy lacks a write").to_string().contains("does not vote")
-        };
-        wait_until("a refusal", is_refused).await;
+        let plan = wait_for("a dry run", MAX_WAIT, async || agent.client().force_new_cluster("", true).await).await;
+        assert!(plan.consequences[0].contains("has lost its vote"), "{plan:?}");
         let read = Etcd::at(agent).range(pb::RangeRequest { serializable: true, ..under("/") }).await;
         assert_eq!(read.unwrap_err().message(), "etcdserver: no leader");
         cluster.kill(&[name]);
+    }
+}
+
+#[tokio::test]
+async fn stale_backup_has_the_keys_of_the_newest_copy() {
+    let mut cluster = with_listeners(plan(5)).start_with_quorum().await;
+    cluster.wait_for_all_voters("n1").await;
+    let (etcd, folder) = (Etcd::at(cluster.agent("n1")), tempfile::tempdir().unwrap());
+    etcd.put("/a", b"", 0).await.unwrap();
+    cluster.kill_and_agree("n2").await;
+    let revision = wait_for("a write", MAX_WAIT, async || etcd.put("/b", b"", 0).await).await;
+    let has_keys = async || http_text(&cluster, "n1", "/metrics").await.contains("\nquorate_etcd_keys 2\n");
+    wait_until("the keys at n1", has_keys).await;
+    cluster.kill(&["n3", "n4", "n5"]);
+    cluster.wait_for_minority("n1").await;
+    cluster.restart(&["n2"]);
+    let [newest, older] = ["newest", "older"].map(|name| folder.path().join(name).display().to_string());
+    cluster.cli(&["n2"]).wait_for_success(&["backup", &older]).await;
+    for endpoints in [["n1", "n2"], ["n2", "n1"]] {
+        let _ = std::fs::remove_file(&newest);
+        cluster.cli(&endpoints).wait_for_success(&["backup", &newest]).await;
+        let summary = quorate_backup::verify(std::fs::File::open(&newest).unwrap()).unwrap();
+        assert_eq!((summary.stale, summary.etcd_revision), (true, revision.unsigned_abs()));
     }
 }
 
@@ -436,6 +456,7 @@ async fn copy_keeps_revisions_and_leases_and_replaces_only_when_asked() {
     assert!(target.all().await == keys && target.put("/new", b"", unused).await.unwrap() > last);
     assert_eq!(cli.stdout(&["value", "get", "--etcd", "/0/0"]).await, "again");
     cli.run(&["value", "get", "/0/0/x", "--etcd"]).await.assert_exit(4, "there is no key");
+    copy(&["--replace", "--yes"]).await.assert_exit(0, "the copied leases cannot be renewed");
 }
 
 #[tokio::test]

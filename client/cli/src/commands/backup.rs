@@ -43,13 +43,14 @@ pub async fn run(mut app: App, args: BackupArgs) -> Result<(), Failure> {
 
 /// Prevents a stale backup from replacing a backup that may have later changes.
 fn check_replacement(path: &Path, stale: &Summary) -> Result<(), Failure> {
+    let is_later = |old: &Summary| {
+        old.epoch > stale.epoch || old.revision > stale.revision || old.etcd_revision > stale.etcd_revision
+    };
     match File::open(path).ok().and_then(|file| quorate_backup::verify(file).ok()) {
-        Some(old) if !old.stale || old.epoch > stale.epoch || old.revision > stale.revision => {
-            Err(Failure::Usage(format!(
-                "{} is kept, since it may have later changes than this stale backup: give another file",
-                path.display()
-            )))
-        }
+        Some(old) if !old.stale || is_later(&old) => Err(Failure::Usage(format!(
+            "{} is kept, since it may have later changes than this stale backup: give another file",
+            path.display()
+        ))),
         _ => Ok(()),
     }
 }

@@ -5,7 +5,7 @@ use std::io;
 use std::time::{Duration, Instant};
 
 use prost::Message;
-use quorate::v1::{EtcdKey, EtcdLease, ImportEtcdKeysRequest};
+use quorate::v1::{EtcdKey, EtcdLease, ImportEtcdKeysRequest, ImportEtcdKeysResponse};
 use quorate::{Attempt, Safety};
 use quorate_proto::etcd::mvccpb::KeyValue;
 
@@ -30,6 +30,8 @@ const BATCH_BYTES: usize = 256 * 1024;
 /// The keys of a shorter lease are stored last, so that its time starts as late as possible.
 const SHORT_LEASE_SECONDS: u64 = 900;
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+const LEASES_END_WARNING: &str = "the copied leases cannot be renewed, since clients have written to this cluster before: \
+    their keys go after one time to live, unless the programs take new leases";
 
 /// All that is copied.
 struct Snapshot {
@@ -55,7 +57,11 @@ pub async fn copy(mut app: App, args: CopyArgs) -> Result<(), Failure> {
     let snapshot = read(&mut source, revision, args.prefix.is_empty(), &mut Progress::new(&app, "read", count)).await?;
     let mut summary = snapshot.summary;
     if !args.dry_run {
-        summary.revision = Some(store(&app, snapshot, args.replace).await?);
+        let last = store(&app, snapshot, args.replace).await?;
+        summary.revision = last.header.map(|header| header.revision);
+        if last.leases_end && summary.lease_count > 0 {
+            app.out.warn("leases_end", LEASES_END_WARNING);
+        }
     }
     // The copy is complete, also if etcd no longer answers.
     summary.source_changed = source.has_changed(revision, count).await.unwrap_or(true);
@@ -122,8 +128,8 @@ fn message(KeyValue { key, create_revision, mod_revision, version, value, lease 
     EtcdKey { key, value, created_revision, modified_revision, version, lease_id: lease }
 }
 
-/// Stores all keys, and each lease with its first key. Returns the revision of the cluster.
-async fn store(app: &App, snapshot: Snapshot, replace: bool) -> Result<u64, Failure> {
+/// Stores all keys, and each lease with its first key. Returns the last response.
+async fn store(app: &App, snapshot: Snapshot, replace: bool) -> Result<ImportEtcdKeysResponse, Failure> {
     let Snapshot { spools: [long, short], mut leases, summary } = snapshot;
     let keys = long.into_keys().map_err(spool_failure)?.chain(short.into_keys().map_err(spool_failure)?);
     let mut batch = ImportEtcdKeysRequest { replace, source_revision: summary.source_revision, ..<_>::default() };
@@ -147,12 +153,11 @@ async fn store(app: &App, snapshot: Snapshot, replace: bool) -> Result<u64, Fail
         bytes += 32;
         batch.leases.push(EtcdLease { id, ttl_seconds });
     }
-    send(app, &mut batch, false).await?;
-    Ok(batch.expected_revision)
+    send(app, &mut batch, false).await
 }
 
 /// Sends a batch, and leaves the next one, which is empty.
-async fn send(app: &App, batch: &mut ImportEtcdKeysRequest, has_more: bool) -> Result<(), Failure> {
+async fn send(app: &App, batch: &mut ImportEtcdKeysRequest, has_more: bool) -> Result<ImportEtcdKeysResponse, Failure> {
     batch.more = has_more;
     let call = |attempt: Attempt| {
         let request = attempt.request(batch.clone());
@@ -162,9 +167,9 @@ async fn send(app: &App, batch: &mut ImportEtcdKeysRequest, has_more: bool) -> R
         0 => Failure::Call(error),
         _ => Failure::Partial { done: "the copy is incomplete, so repeat it with --replace".into(), error },
     })?;
-    let expected_revision = response.header.unwrap_or_default().revision;
+    let expected_revision = response.header.as_ref().map_or(0, |header| header.revision);
     *batch = ImportEtcdKeysRequest { expected_revision, source_revision: batch.source_revision, ..<_>::default() };
-    Ok(())
+    Ok(response)
 }
 
 /// Prints the progress of a long step on standard error.

@@ -24,7 +24,7 @@ const MAX_PAGE_BYTES: usize = 64 * 1024 * 1024;
 /// Maximum number of keys in a page. etcd counts the rest of the range for each page, so pages are large.
 const MAX_PAGE_KEYS: i64 = 8192;
 const CONCURRENT_LEASE_READS: usize = 16;
-/// The end of etcd's error for a compacted revision. Its code is also that of a page that is too large.
+/// etcd's error for a compacted revision. Its code is also that of a page that is too large.
 const COMPACTED: &str = "required revision has been compacted";
 const MAX_PASSWORD_BYTES: u64 = 4096;
 
@@ -103,7 +103,7 @@ impl Source {
         loop {
             let request = pb::RangeRequest { key: key.clone(), revision, limit: self.page_keys, ..self.range.clone() };
             match self.range(request).await {
-                Err(Error::Refused(refusal)) if refusal.message.ends_with(COMPACTED) => {
+                Err(Error::Refused(refusal)) if refusal.message.contains(COMPACTED) => {
                     let advice = "stop its clients, and copy again";
                     return Err(Failure::CannotCopy(format!(
                         "etcd compacted revision {revision} during the read: {advice}"

@@ -550,10 +550,18 @@ class BackupResponse(_message.Message):
     HEADER_FIELD_NUMBER: _builtins.int
     CHUNK_FIELD_NUMBER: _builtins.int
     TOTAL_BYTES_FIELD_NUMBER: _builtins.int
+    VALUES_REVISION_FIELD_NUMBER: _builtins.int
+    ETCD_REVISION_FIELD_NUMBER: _builtins.int
     chunk: _builtins.bytes
     """Next piece of the file: at most 64 KiB."""
     total_bytes: _builtins.int
     """Size of the whole file in bytes."""
+    values_revision: _builtins.int
+    """Revision of the durable values in the backup; 0 from agents before 0.4.0."""
+    etcd_revision: _builtins.int
+    """Revision of the keys of etcd's clients in the backup; 0 from agents before 0.4.0. Of two stale backups of one
+    cluster, the newer one has no lower revision.
+    """
     @_builtins.property
     def header(self) -> _common_pb2.ResponseHeader:
         """Cluster state that this message reflects. The revision is that of the cluster database in the backup."""
@@ -564,10 +572,12 @@ class BackupResponse(_message.Message):
         header: _common_pb2.ResponseHeader | None = ...,
         chunk: _builtins.bytes = ...,
         total_bytes: _builtins.int = ...,
+        values_revision: _builtins.int = ...,
+        etcd_revision: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["chunk", b"chunk", "header", b"header", "total_bytes", b"total_bytes"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["chunk", b"chunk", "etcd_revision", b"etcd_revision", "header", b"header", "total_bytes", b"total_bytes", "values_revision", b"values_revision"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

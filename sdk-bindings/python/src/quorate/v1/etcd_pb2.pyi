@@ -212,6 +212,11 @@ class ImportEtcdKeysResponse(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 
     HEADER_FIELD_NUMBER: _builtins.int
+    LEASES_END_FIELD_NUMBER: _builtins.int
+    leases_end: _builtins.bool
+    """True if the imported leases end after one time to live, because clients have written to this cluster before. A
+    client that has lost a lock to the import then notices that at its next renewal.
+    """
     @_builtins.property
     def header(self) -> _common_pb2.ResponseHeader:
         """Cluster state that this response reflects."""
@@ -220,10 +225,11 @@ class ImportEtcdKeysResponse(_message.Message):
         self,
         *,
         header: _common_pb2.ResponseHeader | None = ...,
+        leases_end: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["header", b"header"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["header", b"header", "leases_end", b"leases_end"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -65,8 +65,13 @@ pub async fn backup(
         database,
     };
     let etcd = view.as_deref().map(View::etcd).unwrap_or_default();
-    let values =
-        BackupValues { revision, checksum, etcd_lease_count: etcd.leases, etcd_copy_incomplete: etcd.is_incomplete };
+    let values = BackupValues {
+        revision,
+        checksum,
+        etcd_lease_count: etcd.leases,
+        etcd_copy_incomplete: etcd.is_incomplete,
+        etcd_revision: etcd.revision,
+    };
     let head = [backup::write(&backup, values, stale).as_slice(), VALUES_MARKER].concat();
     let total_bytes = (head.len() + size) as u64;
     let blocks = pieces(view).chain([Ok(Vec::new())]).map(|piece| piece.map(|piece| encode_block(&piece)));
@@ -75,7 +80,15 @@ pub async fn backup(
         block.map(|block| (block, blocks))
     }));
     Ok(with_idle_timeout(parts.flat_map(move |part| {
-        let message = |chunk: &[u8]| Ok(BackupResponse { header: header.clone(), chunk: chunk.to_vec(), total_bytes });
+        let message = |chunk: &[u8]| {
+            Ok(BackupResponse {
+                header: header.clone(),
+                chunk: chunk.to_vec(),
+                total_bytes,
+                values_revision: revision,
+                etcd_revision: etcd.revision,
+            })
+        };
         stream::iter(
             part.map_or_else(|_| vec![Err(STALE_ERROR.into())], |part| part.chunks(CHUNK_BYTES).map(message).collect()),
         )

@@ -95,7 +95,8 @@ impl EtcdService for Handlers {
                 "import of etcd keys"
             });
         }
-        Ok(Response::new(v1::ImportEtcdKeysResponse { header: caller.confirmed_header(revision) }))
+        let leases_end = caller.etcd_status().written;
+        Ok(Response::new(v1::ImportEtcdKeysResponse { header: caller.confirmed_header(revision), leases_end }))
     }
 }
 

@@ -40,6 +40,7 @@ impl Machine {
             ChangeKind::Compact(revision) => writer.compact(*revision),
         };
         let changed = writer.changed;
+        writer.head.was_written |= changed > 0;
         let revision = writer.finish();
         Ok(refusal.map_or(Ok(Receipt { before, revision, changed }), Err))
     }
@@ -81,7 +82,8 @@ pub(super) struct Writer<'a> {
 impl<'a> Writer<'a> {
     fn new(machine: &'a mut Machine, tables: &'a mut dyn TablesMut, is_disk_full: bool) -> Self {
         let history_budget = Some(if is_disk_full { MAX_HISTORY_GROWTH } else { u64::MAX });
-        Self { head: machine.etcd.unwrap_or_default(), machine, tables, changed: 0, history_budget }
+        let head = machine.etcd.unwrap_or_else(|| Head::first(machine.head.revision));
+        Self { head, machine, tables, changed: 0, history_budget }
     }
 
     /// Makes the changes so far count as no revision.

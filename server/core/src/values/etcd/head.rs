@@ -1,10 +1,13 @@
 //! Counters of the key space, which are kept in the table `Meta`.
 
-use crate::values::{
-    MAX_TOTAL_BYTES,
-    codec::encode,
-    head::read,
-    tables::{Result, Table, Tables, TablesMut},
+use crate::{
+    database::EPOCHS_SKIPPED,
+    values::{
+        MAX_TOTAL_BYTES,
+        codec::encode,
+        head::read,
+        tables::{Result, Table, Tables, TablesMut},
+    },
 };
 
 /// Key of the counters. The row exists from the first change of the key space on.
@@ -39,16 +42,18 @@ pub struct Head {
     pub is_staged_incomplete: bool,
     /// The first and the last revision that this cluster has made, or zeros. Another cluster has used the same numbers.
     pub own_revisions: [u64; 2],
+    /// Whether a client may ever have changed a key. An import and an expiry do not count.
+    pub was_written: bool,
 }
 
 impl Default for Head {
     fn default() -> Self {
-        Self::from([1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0])
+        Self::from([1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0])
     }
 }
 
-impl From<[u64; 12]> for Head {
-    fn from(numbers: [u64; 12]) -> Self {
+impl From<[u64; 13]> for Head {
+    fn from(numbers: [u64; 13]) -> Self {
         let [revision, compacted, history_from, count, bytes, history_bytes, leases, staged_revision, ..] = numbers;
         let [is_incomplete, is_staged_incomplete] = [numbers[8] != 0, numbers[9] != 0];
         Self {
@@ -63,6 +68,7 @@ impl From<[u64; 12]> for Head {
             is_incomplete,
             is_staged_incomplete,
             own_revisions: [numbers[10], numbers[11]],
+            was_written: numbers[12] != 0,
         }
     }
 }
@@ -79,7 +85,9 @@ impl Head {
         let counters =
             encode([revision, compacted, history_from, count, bytes, history_bytes, leases, staged_revision]);
         let flags = encode([self.is_incomplete.into(), self.is_staged_incomplete.into()]);
-        tables.insert(Table::Meta, HEAD_KEY, &[counters, flags, encode(self.own_revisions)].concat())
+        let [first_own, last_own] = self.own_revisions;
+        let usage = encode([first_own, last_own, self.was_written.into()]);
+        tables.insert(Table::Meta, HEAD_KEY, &[counters, flags, usage].concat())
     }
 
     /// Returns the bytes that count towards the quota.
@@ -92,6 +100,16 @@ impl Head {
     #[must_use]
     pub fn oldest_watch(&self) -> u64 {
         self.compacted.max(self.history_from)
+    }
+
+    /// Returns the counters for the first change, at this revision of the values. If a forced cluster or a restore has skipped
+    /// revisions of the values, a lost copy may have had keys (D4).
+    pub(super) fn first(values_revision: u64) -> Self {
+        let mut head = Self::default();
+        if values_revision >= EPOCHS_SKIPPED {
+            head.continue_after(values_revision);
+        }
+        head
     }
 
     /// Begins the next revision.

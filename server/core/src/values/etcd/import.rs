@@ -45,7 +45,7 @@ impl Writer<'_> {
         }
         let [first_own, last_own] = self.head.own_revisions;
         // A client may have taken a lock here with a lease of the same id, and must notice that an import has removed it (S1).
-        let is_renewable = last_own == 0;
+        let is_renewable = !self.head.was_written;
         for (id, seconds) in &import.leases {
             if Lease::get(self.tables, *id, LeaseUser::Any)?.is_none() {
                 self.add_lease(*id, &Lease { is_renewable, ..Lease::new(*seconds, entry.index, "") })?;

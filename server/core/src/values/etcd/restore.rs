@@ -55,7 +55,7 @@ impl Machine {
         let Some(old) = self.etcd else { return Ok(()) };
         let mut head = Head { revision: old.revision, is_incomplete: old.is_staged_incomplete, ..Head::default() };
         head.continue_after(old.staged_revision);
-        head.own_revisions = [1, head.revision];
+        (head.own_revisions, head.was_written) = ([1, head.revision], true);
         let mut cursor = Cursor::new(Table::StagedKeys, &[]);
         while let Some((key, row)) = cursor.next(tables)? {
             let mut record = Record::decode(&key, &row)?;

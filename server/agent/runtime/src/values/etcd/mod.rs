@@ -69,6 +69,7 @@ impl<M: Machine> LocalValues<M> {
             history_bytes: usage.etcd.history_bytes,
             leases: usage.etcd.leases,
             incomplete: usage.etcd.is_incomplete,
+            written: usage.etcd.was_written,
         });
         match found {
             Ok((revision, payload)) => pb::EtcdAnswer { status, revision, payload, ..<_>::default() },

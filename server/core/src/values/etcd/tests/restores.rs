@@ -94,6 +94,26 @@ fn s1_lease_of_a_lost_cluster_keeps_its_keys_for_its_time_but_is_never_renewed()
 }
 
 #[test]
+fn expiry_between_two_imports_is_no_write_of_a_client() {
+    let key = KeyValue { key: b"a".into(), lease: 5, ..KeyValue::default() };
+    let import = Import { replaces: true, leases: [(5, 2)].into(), keys: [key].into(), ..Import::default() };
+    let mut store = Store::default();
+    store.apply(ChangeKind::Import(import.clone())).unwrap();
+    [0, 3000].into_iter().for_each(|millis| store.pass(millis));
+    assert_eq!(store.head().count, 0);
+    store.apply(ChangeKind::Import(import)).unwrap();
+    assert!(lease_is_alive(&mut store, 5, true));
+}
+
+#[test]
+fn d4_first_key_of_a_forced_cluster_has_no_revision_of_the_lost_one() {
+    let mut store = Store::default();
+    store.machine.skip_revisions(WallTime(1_800_000_000_000));
+    store.write(put("a", b"", 0)).unwrap();
+    assert!(store.head().oldest_watch() > 1_800_000_000_000_000);
+}
+
+#[test]
 fn s1_repeated_import_renews_no_lease_after_a_client_has_written() {
     let import = |store: &mut Store| {
         let first = Import { replaces: true, has_more: true, source_revision: 9, ..Import::default() };
