@@ -14680,6 +14680,9 @@ pub struct ImportEtcdKeysRequest {
     /// True if another batch follows. Until the last one, all reads and writes of keys fail, and no lease expires.
     #[prost(bool, tag = "6")]
     pub more: bool,
+    /// The `cluster_id` in the responses of the other cluster; 0 if it is unknown. A cluster refuses its own.
+    #[prost(uint64, tag = "7")]
+    pub source_cluster_id: u64,
 }
 /// Response message for ImportEtcdKeys.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -14687,8 +14690,8 @@ pub struct ImportEtcdKeysResponse {
     /// Cluster state that this response reflects.
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
-    /// True if the imported leases end after one time to live, because clients have written to this cluster before. A
-    /// client that has lost a lock to the import then notices that at its next renewal.
+    /// True if the imported leases end after one time to live, because clients may have written to this cluster before.
+    /// A client that has lost a lock to the import then notices that at its next renewal.
     #[prost(bool, tag = "2")]
     pub leases_end: bool,
 }
@@ -14817,8 +14820,8 @@ pub mod etcd_service_client {
         /// Stores a batch of the keys and leases of another cluster, with their revisions. Open watches of keys end as
         /// compacted. After an error, start again with the first batch and `replace`.
         ///
-        /// Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, or a client wrote between two batches), LIMIT_REACHED,
-        /// QUORUM_LOST, OUTCOME_UNKNOWN.
+        /// Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, a client wrote between two batches, or the source is this
+        /// cluster), LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.
         pub async fn import_etcd_keys(
             &mut self,
             request: impl tonic::IntoRequest<super::ImportEtcdKeysRequest>,
@@ -14872,8 +14875,8 @@ pub mod etcd_service_server {
         /// Stores a batch of the keys and leases of another cluster, with their revisions. Open watches of keys end as
         /// compacted. After an error, start again with the first batch and `replace`.
         ///
-        /// Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, or a client wrote between two batches), LIMIT_REACHED,
-        /// QUORUM_LOST, OUTCOME_UNKNOWN.
+        /// Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, a client wrote between two batches, or the source is this
+        /// cluster), LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.
         async fn import_etcd_keys(
             &self,
             request: tonic::Request<super::ImportEtcdKeysRequest>,

@@ -329,9 +329,11 @@ type ImportEtcdKeysRequest struct {
 	// The keys. The lease of each must be in this batch or in an earlier one.
 	Keys []*EtcdKey `protobuf:"bytes,5,rep,name=keys,proto3" json:"keys,omitempty"`
 	// True if another batch follows. Until the last one, all reads and writes of keys fail, and no lease expires.
-	More          bool `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	More bool `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`
+	// The `cluster_id` in the responses of the other cluster; 0 if it is unknown. A cluster refuses its own.
+	SourceClusterId uint64 `protobuf:"varint,7,opt,name=source_cluster_id,json=sourceClusterId,proto3" json:"source_cluster_id,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ImportEtcdKeysRequest) Reset() {
@@ -406,13 +408,20 @@ func (x *ImportEtcdKeysRequest) GetMore() bool {
 	return false
 }
 
+func (x *ImportEtcdKeysRequest) GetSourceClusterId() uint64 {
+	if x != nil {
+		return x.SourceClusterId
+	}
+	return 0
+}
+
 // Response message for ImportEtcdKeys.
 type ImportEtcdKeysResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Cluster state that this response reflects.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// True if the imported leases end after one time to live, because clients have written to this cluster before. A
-	// client that has lost a lock to the import then notices that at its next renewal.
+	// True if the imported leases end after one time to live, because clients may have written to this cluster before.
+	// A client that has lost a lock to the import then notices that at its next renewal.
 	LeasesEnd     bool `protobuf:"varint,2,opt,name=leases_end,json=leasesEnd,proto3" json:"leases_end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -488,14 +497,15 @@ const file_quorate_v1_etcd_proto_rawDesc = "" +
 	"\x14ListEtcdKeysResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12'\n" +
 	"\x04keys\x18\x02 \x03(\v2\x13.quorate.v1.EtcdKeyR\x04keys\x12\x14\n" +
-	"\x05count\x18\x03 \x01(\x04R\x05count\"\xf3\x01\n" +
+	"\x05count\x18\x03 \x01(\x04R\x05count\"\x9f\x02\n" +
 	"\x15ImportEtcdKeysRequest\x12+\n" +
 	"\x11expected_revision\x18\x01 \x01(\x04R\x10expectedRevision\x12\x18\n" +
 	"\areplace\x18\x02 \x01(\bR\areplace\x12'\n" +
 	"\x0fsource_revision\x18\x03 \x01(\x04R\x0esourceRevision\x12-\n" +
 	"\x06leases\x18\x04 \x03(\v2\x15.quorate.v1.EtcdLeaseR\x06leases\x12'\n" +
 	"\x04keys\x18\x05 \x03(\v2\x13.quorate.v1.EtcdKeyR\x04keys\x12\x12\n" +
-	"\x04more\x18\x06 \x01(\bR\x04more\"k\n" +
+	"\x04more\x18\x06 \x01(\bR\x04more\x12*\n" +
+	"\x11source_cluster_id\x18\a \x01(\x04R\x0fsourceClusterId\"k\n" +
 	"\x16ImportEtcdKeysResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1d\n" +
 	"\n" +

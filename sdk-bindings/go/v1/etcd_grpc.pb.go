@@ -41,8 +41,8 @@ type EtcdServiceClient interface {
 	// Stores a batch of the keys and leases of another cluster, with their revisions. Open watches of keys end as
 	// compacted. After an error, start again with the first batch and `replace`.
 	//
-	// Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, or a client wrote between two batches), LIMIT_REACHED,
-	// QUORUM_LOST, OUTCOME_UNKNOWN.
+	// Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, a client wrote between two batches, or the source is this
+	// cluster), LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.
 	ImportEtcdKeys(ctx context.Context, in *ImportEtcdKeysRequest, opts ...grpc.CallOption) (*ImportEtcdKeysResponse, error)
 }
 
@@ -90,8 +90,8 @@ type EtcdServiceServer interface {
 	// Stores a batch of the keys and leases of another cluster, with their revisions. Open watches of keys end as
 	// compacted. After an error, start again with the first batch and `replace`.
 	//
-	// Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, or a client wrote between two batches), LIMIT_REACHED,
-	// QUORUM_LOST, OUTCOME_UNKNOWN.
+	// Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, a client wrote between two batches, or the source is this
+	// cluster), LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.
 	ImportEtcdKeys(context.Context, *ImportEtcdKeysRequest) (*ImportEtcdKeysResponse, error)
 	mustEmbedUnimplementedEtcdServiceServer()
 }

@@ -159,6 +159,9 @@ async fn renewals_in_a_row_do_not_end_the_connection() {
 #[tokio::test]
 async fn incomplete_copy_fails_the_health_check_and_marks_backups() {
     let (cluster, etcd) = start(1).await;
+    let (cli, folder) = (cluster.cli(&["n1"]), tempfile::tempdir().unwrap());
+    let [file, complete] = ["backup", "complete"].map(|name| folder.path().join(name).display().to_string());
+    cli.wait_for_success(&["backup", &complete]).await;
     let batch = v1::ImportEtcdKeysRequest { source_revision: 5, more: true, ..<_>::default() };
     let import = |attempt: Attempt| {
         let request = attempt.request(batch.clone());
@@ -171,9 +174,9 @@ async fn incomplete_copy_fails_the_health_check_and_marks_backups() {
         let response = http(&etcd.address, path, &[]).await;
         assert!(response.contains("503") && response.contains("is incomplete"), "{response}");
     }
-    let (cli, folder) = (cluster.cli(&["n1"]), tempfile::tempdir().unwrap());
     cli.wait_for_output(&["status"], "etcd's keys is incomplete").await;
-    let file = folder.path().join("backup").display().to_string();
+    cli.run(&["backup", "--force", &complete]).await.assert_exit(2, "is kept");
+    assert!(!quorate_backup::verify(std::fs::File::open(&complete).unwrap()).unwrap().etcd_copy_incomplete);
     for command in [["backup", "--force", &file], ["backup", "--verify", &file], ["restore", "--yes", &file]] {
         cli.run(&command).await.assert_exit(0, "an incomplete copy of etcd's keys");
     }
@@ -268,6 +271,55 @@ async fn former_voters_do_not_serve_their_old_copies_and_warn_before_a_forced_cl
         assert_eq!(read.unwrap_err().message(), "etcdserver: no leader");
         cluster.kill(&[name]);
     }
+}
+
+#[tokio::test]
+async fn d4_cluster_that_is_forced_from_before_the_first_write_ends_watches_and_takes_writes() {
+    let mut cluster = with_listeners(plan(4)).start_with_quorum().await;
+    let (etcd, cli) = (Etcd::at(cluster.agent("n3")), cluster.cli(&["n1"]));
+    for voters in [["n1", "n2", "n3"], ["n1", "n2", "n4"]] {
+        cli.wait_for_success(&[&["voters", "pin"], &voters[..]].concat()).await;
+        wait_until("the voters", async || cluster.voters("n3").await == voters).await;
+    }
+    let lost = wait_for("a write", MAX_WAIT, async || etcd.put("/a", b"", 0).await).await;
+    let rules = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&rules, "[accounts.reader]\nmay = [\"see\"]\n").unwrap();
+    cli.wait_for_success(&["access", "apply", rules.path().to_str().unwrap()]).await;
+    cluster.cli(&["n3"]).wait_for_success(&["access", "why", "reader", "etcd/Range", "etcd/a"]).await;
+    cluster.kill(&["n1", "n2", "n4"]);
+    let client = cluster.agent("n3").client();
+    let plan = wait_for("a dry run", MAX_WAIT, async || client.force_new_cluster("", true).await).await;
+    assert!(plan.consequences.iter().any(|line| line.contains("access rules go back")), "{plan:?}");
+    wait_for("a new cluster", MAX_WAIT, async || client.force_new_cluster(&plan.cluster_uid, false).await).await;
+
+    let empty = wait_for("a read", MAX_WAIT, async || etcd.range(under("/")).await).await;
+    assert!(empty.kvs.is_empty() && empty.header.unwrap().revision > lost);
+    let (mut watch, _) = wait_for("a watch", MAX_WAIT, async || etcd.watch("/", lost + 1).await).await;
+    assert!(watch.next().await.unwrap().compact_revision > lost);
+    assert!(wait_for("a write", MAX_WAIT, async || etcd.put("/a", b"", 0).await).await > lost);
+}
+
+#[tokio::test]
+async fn evicted_agent_keeps_no_connection_until_it_is_readmitted() {
+    let (cluster, _) = start(4).await;
+    let (etcd, cli) = (Etcd::at(cluster.agent("n4")), cluster.cli(&["n1"]));
+    wait_for("a write", MAX_WAIT, async || etcd.put("/a", b"", 0).await).await;
+    cli.wait_for_success(&["evict", "n4", "--reason=replaced", "--yes"]).await;
+    let local = async || etcd.range(pb::RangeRequest { serializable: true, ..under("/") }).await;
+    wait_until("a cut connection", async || local().await.is_err_and(|error| !error.message().contains("etcdserver")))
+        .await;
+    cli.wait_for_success(&["readmit", "n4"]).await;
+    wait_for("a write", MAX_WAIT, async || etcd.put("/a", b"", 0).await).await;
+}
+
+#[tokio::test]
+async fn health_names_the_member_that_lacks_the_feature() {
+    let cluster = with_listeners(plan(1)).flags(&["--disable-feature=etcd-keys"]).start_with_quorum().await;
+    let etcd = Etcd::at(cluster.agent("n1"));
+    wait_until("the reason", async || {
+        http(&etcd.address, "GET /health", &[]).await.contains("does not support etcd-keys")
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -450,6 +502,8 @@ async fn copy_keeps_revisions_and_leases_and_replaces_only_when_asked() {
     let unreachable = ["value", "copy-etcd", "--replace", "--yes", "--from", cluster.agent("n1").api()];
     assert!(cli.run(&unreachable).await.stderr.contains("nothing was changed"));
     copy(&["--replace", "--yes", "--prefix=/typo/"]).await.assert_exit(4, "nothing was changed");
+    let itself = ["value", "copy-etcd", "--replace", "--yes", "--prefix=/1/1", "--from", &target.address];
+    cli.run(&itself).await.assert_exit(5, "this cluster itself");
     assert_eq!(target.all().await.len(), 75);
 
     copy(&["--replace", "--yes"]).await.assert_exit(0, "");

@@ -22,8 +22,8 @@ const MAX_ATTEMPTS: usize = 3;
 /// A backup that was written.
 struct WrittenBackup {
     bytes: u64,
-    /// The summary, if the backup is stale: its agent could not confirm with a quorum that it had the latest changes.
-    stale: Option<Summary>,
+    /// The summary; none if the format is newer than this program.
+    summary: Option<Summary>,
 }
 
 pub async fn run(mut app: App, args: BackupArgs) -> Result<(), Failure> {
@@ -32,27 +32,31 @@ pub async fn run(mut app: App, args: BackupArgs) -> Result<(), Failure> {
     }
     let fill = async |file: &File| {
         let backup = download(&app.client, file, &app.out).await?;
-        backup.stale.iter().try_for_each(|stale| check_replacement(&args.file, stale))?;
+        backup.summary.iter().try_for_each(|new| check_replacement(&args.file, new))?;
         Ok(backup)
     };
     let backup = files::create(&args.file, args.force, fill).await?;
-    let report =
-        json::BackupFile { file: args.file.display().to_string(), bytes: backup.bytes, stale: backup.stale.is_some() };
+    let stale = backup.summary.is_some_and(|summary| summary.stale);
+    let report = json::BackupFile { file: args.file.display().to_string(), bytes: backup.bytes, stale };
     app.report(&report, &format!("{} bytes written to {}", report.bytes, report.file))
 }
 
-/// Prevents a stale backup from replacing a backup that may have later changes.
-fn check_replacement(path: &Path, stale: &Summary) -> Result<(), Failure> {
-    let is_later = |old: &Summary| {
-        old.epoch > stale.epoch || old.revision > stale.revision || old.etcd_revision > stale.etcd_revision
-    };
-    match File::open(path).ok().and_then(|file| quorate_backup::verify(file).ok()) {
-        Some(old) if !old.stale || is_later(&old) => Err(Failure::Usage(format!(
-            "{} is kept, since it may have later changes than this stale backup: give another file",
-            path.display()
-        ))),
-        _ => Ok(()),
+/// Prevents a backup that may lack data from replacing one that may have it.
+fn check_replacement(path: &Path, new: &Summary) -> Result<(), Failure> {
+    if !new.stale && !new.etcd_copy_incomplete {
+        return Ok(());
     }
+    let is_later = |old: &Summary| {
+        !old.stale || old.epoch > new.epoch || old.revision > new.revision || old.etcd_revision > new.etcd_revision
+    };
+    let reason = match File::open(path).ok().and_then(|file| quorate_backup::verify(file).ok()) {
+        Some(old) if new.stale && is_later(&old) => "it may have later changes than this stale backup",
+        Some(old) if new.etcd_copy_incomplete && !old.etcd_copy_incomplete => {
+            "this backup has only a part of etcd's keys"
+        }
+        _ => return Ok(()),
+    };
+    Err(Failure::Usage(format!("{} is kept, since {reason}: give another file", path.display())))
 }
 
 /// Checks a file without an agent.
@@ -102,10 +106,10 @@ async fn copy_chunks(mut reader: BackupReader, file: &File, out: &Output) -> Res
         decoder = decoder.and_then(|decoder| check_chunk(decoder, &chunk));
         file.flush().await?;
     }
-    let stale = match decoder.and_then(Decoder::finish) {
+    let summary = match decoder.and_then(Decoder::finish) {
         Ok(summary) => {
             warn_of_gaps(out, &summary);
-            summary.stale.then_some(summary)
+            Some(summary)
         }
         Err(error @ FormatError::Newer { .. }) => {
             out.warn("unverified", &format!("the backup was not verified: {error}"));
@@ -113,7 +117,7 @@ async fn copy_chunks(mut reader: BackupReader, file: &File, out: &Output) -> Res
         }
         Err(error) => return Err(Failure::BadBackup(error)),
     };
-    Ok(WrittenBackup { bytes: reader.total_bytes(), stale })
+    Ok(WrittenBackup { bytes: reader.total_bytes(), summary })
 }
 
 fn check_chunk(mut decoder: Decoder, chunk: &[u8]) -> Result<Decoder, FormatError> {

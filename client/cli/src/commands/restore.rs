@@ -51,7 +51,7 @@ pub async fn run(mut app: App, args: RestoreArgs) -> Result<(), Failure> {
     }
     if response.etcd_lease_count > 0 {
         let text = "etcd's clients have leases, and the restore takes back their locks and leader keys: stop those clients first, or \
-                    two of them may act as holders";
+                    two of them may act as holders; the keys of a lease that has ended or changed go within its time to live";
         app.out.warn("etcd_leases", text);
     }
     if !args.dry_run {

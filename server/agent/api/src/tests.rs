@@ -41,7 +41,7 @@ use super::{
 };
 
 const TIMEOUT: Duration = Duration::from_secs(20);
-const READY: Readiness = Readiness { stale: None, not_ready: None, is_cut_off: false };
+const READY: Readiness = Readiness { stale: None, not_ready: None, is_cut_off: false, is_evicted: false };
 
 /// An API of node `n1`.
 struct TestApi {

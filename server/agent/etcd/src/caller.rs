@@ -1,6 +1,6 @@
 //! The caller of a request: its permit, the header of its responses, and the end of its streams.
 
-use std::{hash::Hasher, pin::pin, sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use futures_util::{Stream, StreamExt, stream::BoxStream};
 use hyper::{
@@ -9,11 +9,10 @@ use hyper::{
     http::Extensions,
 };
 use quorate_agent_access::{AccessError, Method, Permit};
-use quorate_agent_api::{ApiError, Caller, Context};
+use quorate_agent_api::{ApiError, Caller, Context, etcd::id_of};
 use quorate_agent_transport::SocketInfo;
 use quorate_core::{NotReady, Readiness};
 use quorate_proto::etcd::etcdserverpb::ResponseHeader;
-use siphasher::sip::SipHasher13;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Request, Response, Status};
@@ -82,13 +81,6 @@ fn is_leaving(readiness: &Readiness) -> bool {
 
 fn unhealthy() -> Status {
     etcd_error(Code::Unavailable, "unhealthy cluster")
-}
-
-/// Returns the id of a cluster or a member. It is positive also for clients that read it as a signed number.
-pub fn id_of(bytes: &[u8]) -> u64 {
-    let mut hasher = SipHasher13::new();
-    hasher.write(bytes);
-    (hasher.finish() >> 1).max(1)
 }
 
 /// Returns the header of a response that shows this revision.

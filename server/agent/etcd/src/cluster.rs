@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use quorate_agent_access::AccessError;
-use quorate_agent_api::{ApiError, Caller, etcd::INCOMPLETE};
+use quorate_agent_api::{
+    ApiError, Caller,
+    etcd::{INCOMPLETE, id_of},
+};
 use quorate_agent_services::keys;
 use quorate_core::{
     access::{AccessMode, KeyError},
@@ -23,7 +26,7 @@ use tonic::{Code, Request, Response, Status};
 
 use crate::{
     Server, VERSION,
-    caller::{RpcResult, header, id_of},
+    caller::{RpcResult, header},
     error::{NO_LEADER, etcd_error, status},
 };
 

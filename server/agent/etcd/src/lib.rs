@@ -22,7 +22,7 @@ mod queue;
 mod router;
 mod watch;
 
-use std::{sync::Arc, time::Duration};
+use std::{future::ready, sync::Arc, time::Duration};
 
 use futures_util::TryStreamExt;
 use quorate_agent_api::{Context, RequestLimitLayer, server_builder};
@@ -64,8 +64,11 @@ pub async fn serve(
     let (router, stopping) = (router::new(server, request_limit), context.stopping.clone());
     // Calls that wait for locks must not fill a connection, or its client could release none.
     let max_waiters = context.max_watchers;
+    // Clients avoid only the endpoints to which they cannot connect, so an evicted agent keeps no connection.
+    let handle = context.handle.clone();
     let serving = quorate_agent_api::serve_connections(listener, context, limits, tls, |connections| {
-        let connections = connections.map_ok(LenientConnection::new);
+        let connections =
+            connections.try_filter(move |_| ready(!handle.readiness().is_evicted)).map_ok(LenientConnection::new);
         server_builder(keepalive, max_waiters)
             .initial_stream_window_size(STREAM_WINDOW)
             .initial_connection_window_size(CONNECTION_WINDOW)

@@ -86,12 +86,14 @@ async fn route(
             false,
         ));
     }
-    request
-        .extensions()
-        .get::<SocketInfo>()
-        .iter()
-        .filter(|socket| !socket.is_spare)
-        .for_each(|socket| socket.admission.admit());
+    match request.extensions().get::<SocketInfo>() {
+        Some(socket) if gateway.context.handle.readiness().is_evicted => {
+            socket.cancel.cancel();
+            return Ok(etcd_error(Code::Unavailable, "server stopped").into_http());
+        }
+        Some(socket) if !socket.is_spare => socket.admission.admit(),
+        _ => {}
+    }
     let is_grpc =
         request.headers().get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"));
     let slot = ShareSlot::default();

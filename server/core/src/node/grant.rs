@@ -30,10 +30,11 @@ impl Node {
         self.pending.extend(effects.into_iter().map(LayerEffect::Quorum));
     }
 
-    /// Has the cluster database record the data of other layers: evictions, the longest session time, finished
-    /// run-once services, and instances in maintenance.
+    /// Has the cluster database record the data of other layers: features, evictions, the longest session time,
+    /// finished run-once services, and instances in maintenance.
     pub(super) fn record_in_database(&mut self, now: Now) {
         let mut effects = Vec::new();
+        self.quorum.record_features(now, self.features_used(), &mut effects);
         if let Some(ttl) = self.coordination.requested_longest_ttl() {
             self.quorum.record_longest_ttl(now, ttl, &mut effects);
         }

@@ -53,7 +53,7 @@ use crate::{
     recovery::Recovery,
     settings::{Settings, SettingsError},
     types::{Address, Duration, Epoch, Instant, Loss, Network, NodeName, Now, ViewId, ViewRecord},
-    wire::Goodbye,
+    wire::{Goodbye, Refusal},
 };
 
 /// Interval at which the addresses to dial are recomputed if nothing else causes it.
@@ -410,6 +410,7 @@ impl Node {
             }
             channel::Effect::UnknownNode { peer, remote } => out.push(Effect::Log(LogEvent::Stranger { peer, remote })),
             channel::Effect::RefusedBy { remote, reason, text } => {
+                self.readiness_state.is_evicted |= reason == Refusal::Evicted;
                 out.push(Effect::Log(LogEvent::RefusedBy { remote, reason, text }));
             }
             // A node with quorum is up to date, so only a node without quorum accepts that it is outdated.
@@ -452,6 +453,7 @@ impl Node {
                 self.channel(|channels, out| channels.close(now.at, &id, goodbye, out));
             }
             link::Effect::Up { hello } => {
+                self.readiness_state.is_evicted = false;
                 out.push(Effect::Log(LogEvent::LinkUp { peer: hello.identity.clone() }));
                 self.integration(|integration, out| integration.on_link_up(now, &hello, out));
                 self.quorum(|quorum, out| quorum.on_link_up(now, &hello.identity, out));

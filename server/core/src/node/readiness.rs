@@ -64,6 +64,8 @@ pub struct Readiness {
     pub not_ready: Option<NotReady>,
     /// Whether the node is in a minority or in no cluster. Unlike a change of leader, this state lasts.
     pub is_cut_off: bool,
+    /// Whether the cluster refuses the node because an operator has evicted it.
+    pub is_evicted: bool,
 }
 
 impl Readiness {
@@ -76,7 +78,12 @@ impl Readiness {
 
 impl Default for Readiness {
     fn default() -> Self {
-        Self { stale: Some(StaleReason::NotJoined), not_ready: Some(NotReady::NoView), is_cut_off: false }
+        Self {
+            stale: Some(StaleReason::NotJoined),
+            not_ready: Some(NotReady::NoView),
+            is_cut_off: false,
+            is_evicted: false,
+        }
     }
 }
 
@@ -94,6 +101,8 @@ pub(super) struct ReadinessState {
     non_voter_at: Option<Instant>,
     /// Whether the node was in a minority or in no cluster at the last heartbeat.
     is_cut_off: bool,
+    /// Whether a peer has refused the node as evicted, and no link has come up since then.
+    pub(super) is_evicted: bool,
     /// Time of the node's first view.
     first_view_at: Option<Instant>,
     /// Whether the node has stopped waiting for its seeds.
@@ -187,7 +196,9 @@ impl Node {
             Some(reason) => Some(NotReady::Stale(reason)),
             None => (!self.readiness_state.has_joined).then_some(NotReady::Joining),
         };
-        Readiness { stale, not_ready, is_cut_off: stale.is_some() && self.readiness_state.is_cut_off }
+        let [is_cut_off, is_evicted] =
+            [self.readiness_state.is_cut_off, self.readiness_state.is_evicted].map(|is_so| is_so && stale.is_some());
+        Readiness { stale, not_ready, is_cut_off, is_evicted }
     }
 
     /// Whether the report of any node names a cluster. This is how a node with a new disk learns that a cluster exists.

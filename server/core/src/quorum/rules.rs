@@ -1,4 +1,4 @@
-//! Applies the cluster-wide rules from the cluster database, and records evictions and session TTLs in it.
+//! Applies the cluster-wide rules from the cluster database, and records evictions, features and session TTLs in it.
 
 use alloc::vec::Vec;
 
@@ -10,7 +10,7 @@ use super::{
 use crate::{
     database::{Applied, Change, ChangeKind, Rules, catalog::Catalog},
     integration::Evictions,
-    types::{Duration, Epoch, Now},
+    types::{Duration, Epoch, Features, Now},
     wire::Eviction,
 };
 
@@ -63,6 +63,14 @@ impl Quorum {
         let missing: Vec<Eviction> = missing.take(MAX_EVICTIONS_PER_ENTRY).cloned().collect();
         if !missing.is_empty() {
             self.record_change(now, ChangeKind::Evictions(missing), out);
+        }
+    }
+
+    /// Records the features in use that the database lacks, if this node is the leader. A forced cluster may have a
+    /// copy from before their start, while its members know of them.
+    pub fn record_features(&mut self, now: Now, used: Features, out: Out<'_>) {
+        if !self.rules.features.contains(used) {
+            self.record_change(now, ChangeKind::Features(used), out);
         }
     }
 

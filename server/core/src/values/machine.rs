@@ -160,7 +160,7 @@ impl Machine {
             leases,
             requests: self.requests.count(),
             applied,
-            etcd: self.etcd.unwrap_or_default(),
+            etcd: self.etcd_head(),
         }
     }
 

@@ -30,7 +30,7 @@ const BATCH_BYTES: usize = 256 * 1024;
 /// The keys of a shorter lease are stored last, so that its time starts as late as possible.
 const SHORT_LEASE_SECONDS: u64 = 900;
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
-const LEASES_END_WARNING: &str = "the copied leases cannot be renewed, since clients have written to this cluster before: \
+const LEASES_END_WARNING: &str = "the copied leases cannot be renewed, since clients may have written to this cluster before: \
     their keys go after one time to live, unless the programs take new leases";
 
 /// All that is copied.
@@ -39,6 +39,7 @@ struct Snapshot {
     spools: [Spool; 2],
     /// The time to live of each lease that is not stored yet; 0 if it has ended.
     leases: BTreeMap<i64, u64>,
+    cluster_id: u64,
     summary: EtcdCopy,
 }
 
@@ -117,7 +118,7 @@ async fn read(
         if after.is_none() {
             let summary =
                 EtcdCopy { key_count, lease_count, source_revision: revision.unsigned_abs(), ..<_>::default() };
-            return Ok(Snapshot { spools, leases, summary });
+            return Ok(Snapshot { spools, leases, cluster_id: source.cluster_id().await?, summary });
         }
     }
 }
@@ -130,9 +131,14 @@ fn message(KeyValue { key, create_revision, mod_revision, version, value, lease 
 
 /// Stores all keys, and each lease with its first key. Returns the last response.
 async fn store(app: &App, snapshot: Snapshot, replace: bool) -> Result<ImportEtcdKeysResponse, Failure> {
-    let Snapshot { spools: [long, short], mut leases, summary } = snapshot;
+    let Snapshot { spools: [long, short], mut leases, cluster_id: source_cluster_id, summary } = snapshot;
     let keys = long.into_keys().map_err(spool_failure)?.chain(short.into_keys().map_err(spool_failure)?);
-    let mut batch = ImportEtcdKeysRequest { replace, source_revision: summary.source_revision, ..<_>::default() };
+    let mut batch = ImportEtcdKeysRequest {
+        replace,
+        source_cluster_id,
+        source_revision: summary.source_revision,
+        ..<_>::default()
+    };
     let (mut progress, mut bytes) = (Progress::new(app, "stored", summary.key_count as i64), 0);
     for (count, key) in keys.enumerate() {
         if bytes > BATCH_BYTES {

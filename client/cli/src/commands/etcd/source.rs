@@ -82,6 +82,12 @@ impl Source {
         self.call(request, call).await
     }
 
+    /// Returns the id of the cluster.
+    pub async fn cluster_id(&self) -> Result<u64, Failure> {
+        let first = pb::RangeRequest { range_end: Vec::new(), count_only: true, ..self.range.clone() };
+        Ok(self.range(first).await.map_err(Failure::Etcd)?.header.unwrap_or_default().cluster_id)
+    }
+
     /// Returns the current revision, and the number of keys.
     pub async fn state(&self) -> Result<(i64, i64), Failure> {
         let count =

@@ -171,6 +171,7 @@ class ImportEtcdKeysRequest(_message.Message):
     LEASES_FIELD_NUMBER: _builtins.int
     KEYS_FIELD_NUMBER: _builtins.int
     MORE_FIELD_NUMBER: _builtins.int
+    SOURCE_CLUSTER_ID_FIELD_NUMBER: _builtins.int
     expected_revision: _builtins.int
     """The revision of the previous response; 0 for the first batch."""
     replace: _builtins.bool
@@ -179,6 +180,8 @@ class ImportEtcdKeysRequest(_message.Message):
     """Revision of the other cluster: 1 to 2^62. Later changes get higher ones."""
     more: _builtins.bool
     """True if another batch follows. Until the last one, all reads and writes of keys fail, and no lease expires."""
+    source_cluster_id: _builtins.int
+    """The `cluster_id` in the responses of the other cluster; 0 if it is unknown. A cluster refuses its own."""
     @_builtins.property
     def leases(self) -> _containers.RepeatedCompositeFieldContainer[Global___EtcdLease]:
         """New leases. Their time starts now."""
@@ -196,10 +199,11 @@ class ImportEtcdKeysRequest(_message.Message):
         leases: _abc.Iterable[Global___EtcdLease] | None = ...,
         keys: _abc.Iterable[Global___EtcdKey] | None = ...,
         more: _builtins.bool = ...,
+        source_cluster_id: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["expected_revision", b"expected_revision", "keys", b"keys", "leases", b"leases", "more", b"more", "replace", b"replace", "source_revision", b"source_revision"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["expected_revision", b"expected_revision", "keys", b"keys", "leases", b"leases", "more", b"more", "replace", b"replace", "source_cluster_id", b"source_cluster_id", "source_revision", b"source_revision"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -214,8 +218,8 @@ class ImportEtcdKeysResponse(_message.Message):
     HEADER_FIELD_NUMBER: _builtins.int
     LEASES_END_FIELD_NUMBER: _builtins.int
     leases_end: _builtins.bool
-    """True if the imported leases end after one time to live, because clients have written to this cluster before. A
-    client that has lost a lock to the import then notices that at its next renewal.
+    """True if the imported leases end after one time to live, because clients may have written to this cluster before.
+    A client that has lost a lock to the import then notices that at its next renewal.
     """
     @_builtins.property
     def header(self) -> _common_pb2.ResponseHeader:

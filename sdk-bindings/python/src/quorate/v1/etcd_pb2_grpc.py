@@ -69,8 +69,8 @@ class EtcdServiceServicer(object):
         """Stores a batch of the keys and leases of another cluster, with their revisions. Open watches of keys end as
         compacted. After an error, start again with the first batch and `replace`.
 
-        Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, or a client wrote between two batches), LIMIT_REACHED,
-        QUORUM_LOST, OUTCOME_UNKNOWN.
+        Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, a client wrote between two batches, or the source is this
+        cluster), LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -46,8 +46,8 @@ class EtcdServiceStub:
     """Stores a batch of the keys and leases of another cluster, with their revisions. Open watches of keys end as
     compacted. After an error, start again with the first batch and `replace`.
 
-    Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, or a client wrote between two batches), LIMIT_REACHED,
-    QUORUM_LOST, OUTCOME_UNKNOWN.
+    Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, a client wrote between two batches, or the source is this
+    cluster), LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.
     """
 
 @_typing.type_check_only
@@ -68,8 +68,8 @@ class EtcdServiceAsyncStub(EtcdServiceStub):
     """Stores a batch of the keys and leases of another cluster, with their revisions. Open watches of keys end as
     compacted. After an error, start again with the first batch and `replace`.
 
-    Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, or a client wrote between two batches), LIMIT_REACHED,
-    QUORUM_LOST, OUTCOME_UNKNOWN.
+    Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, a client wrote between two batches, or the source is this
+    cluster), LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.
     """
 
 class EtcdServiceServicer(metaclass=_abc_1.ABCMeta):
@@ -99,8 +99,8 @@ class EtcdServiceServicer(metaclass=_abc_1.ABCMeta):
         """Stores a batch of the keys and leases of another cluster, with their revisions. Open watches of keys end as
         compacted. After an error, start again with the first batch and `replace`.
 
-        Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, or a client wrote between two batches), LIMIT_REACHED,
-        QUORUM_LOST, OUTCOME_UNKNOWN.
+        Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, a client wrote between two batches, or the source is this
+        cluster), LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.
         """
 
 def add_EtcdServiceServicer_to_server(servicer: EtcdServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -122,7 +122,11 @@ async fn values_snapshot(caller: &Caller) -> Result<(Option<Arc<View>>, u64, boo
     let Some(store) = caller.handle.local_values().filter(|_| has_copy).map(|values| values.store().clone()) else {
         let text =
             "this node does not vote, so it has no current copy of the durable values: take the backup from a voter";
-        let has_keys = latest_etcd_status(caller).await?.revision > 1;
+        let etcd = latest_etcd_status(caller).await?;
+        // A forced cluster raises the revision also without keys.
+        let has_keys = etcd.quota_bytes > 0
+            || etcd.leases > 0
+            || etcd.revision > 1 && caller.is_feature_in_use(Features::ETCD_KEYS);
         let page = Some(latest.await?).filter(|page| page.values.is_empty() && !has_keys);
         return page
             .map(|page| (None, page.revision, false))

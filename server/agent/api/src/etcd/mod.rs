@@ -2,10 +2,13 @@
 
 mod service;
 
+use std::hash::Hasher;
+
 use prost::Message;
 use quorate_agent_access::AccessError;
 use quorate_core::{types::Features, values::etcd::Error};
 use quorate_proto::store::v1::{EtcdAnswer, EtcdChange, EtcdPieceQuery, EtcdRequest, etcd_change, etcd_request::Kind};
+use siphasher::sip::SipHasher13;
 
 use crate::shared::{context::Caller, error::ApiError};
 
@@ -26,6 +29,14 @@ pub enum Failure {
 
 /// A response, and the revision that it shows.
 pub type Revised<T> = Result<(u64, T), Failure>;
+
+/// Returns etcd's id of a cluster or a member. It is positive also for clients that read it as a signed number.
+#[must_use]
+pub fn id_of(bytes: &[u8]) -> u64 {
+    let mut hasher = SipHasher13::new();
+    hasher.write(bytes);
+    (hasher.finish() >> 1).max(1)
+}
 
 #[allow(clippy::missing_errors_doc)]
 impl Caller {

@@ -19,7 +19,7 @@ use quorate_proto::{
 };
 use tonic::{Request, Response};
 
-use super::Failure;
+use super::{Failure, id_of};
 use crate::shared::{
     context::{Caller, Handlers, RpcResult},
     error::ApiError,
@@ -78,6 +78,10 @@ impl EtcdService for Handlers {
         if bytes.len() > MAX_CHANGE_BYTES {
             let problem = format!("the batch has {} bytes; at most {MAX_CHANGE_BYTES} are allowed", bytes.len());
             return Err(ApiError::bad_request("keys", problem).into());
+        }
+        if caller.handle.cluster().is_some_and(|uid| id_of(&uid.0) == batch.source_cluster_id) {
+            let text = "the source of the copy is this cluster itself: give the address of the other etcd; nothing was changed";
+            return Err(ApiError::ClusterState { state: "keys", text }.into());
         }
         let import = wire::import(batch).map_err(|(field, problem)| ApiError::bad_request(field, problem))?;
         let stored = caller.change_keys(etcd_change::Kind::ImportBatch(bytes)).await;

@@ -25,6 +25,9 @@ const QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
 /// The consequence at a former voter.
 const OUTDATED_COPY: &str = "this node has lost its vote, and its copy ends there: ALL changes since then are lost; a remaining voter or a backup may have them";
 
+/// The consequence at a node that applies newer access rules than its copy has.
+const OUTDATED_RULES: &str = "the access rules go back to those of this copy: the cluster may be open to everybody, and revoked keys may work again; check them with `quorate access rules`";
+
 /// Forms the new cluster, or only reports the consequences.
 ///
 /// # Errors
@@ -45,6 +48,7 @@ pub async fn force(caller: &Caller, request: ForceNewClusterRequest) -> Result<F
     may_force.map_err(refusal_error)?;
     let database = caller.handle.last_database().await?.ok_or(ApiError::QuorumLost)?;
     let is_outdated = !caller.handle.inspect(|node| node.has_copy()).await?;
+    let loses_rules = caller.gate.rules.get().revision > database.rules.access.revision;
     if !request.dry_run {
         sleep(delay_before_skip(database.epoch, wall())).await;
     }
@@ -82,6 +86,7 @@ pub async fn force(caller: &Caller, request: ForceNewClusterRequest) -> Result<F
         return Err(ApiError::ForcePending);
     }
     let mut consequences = consequences(&lost_voters, database.uses_proofs(), caller.info.level > 0);
+    consequences.extend(loses_rules.then(|| OUTDATED_RULES.into()));
     if is_outdated {
         consequences.insert(0, OUTDATED_COPY.into());
     }

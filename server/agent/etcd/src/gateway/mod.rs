@@ -14,13 +14,19 @@ use hyper::{
     header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue},
     http::uri::PathAndQuery,
 };
-use quorate_agent_api::{ApiService, Caller, Context, RequestLimitLayer, etcd::INCOMPLETE};
+use quorate_agent_api::{
+    ApiError, ApiService, Caller, Context, RequestLimitLayer,
+    etcd::{Failure, INCOMPLETE},
+};
 use quorate_proto::store::v1::etcd_request::Kind;
 use serde_json::json;
 use tonic::{Status, body::Body, client::Grpc, metadata::MetadataMap};
 
 use self::json::{DynamicCodec, error_json, http_status, message_json};
 use crate::{VERSION, methods};
+
+/// etcd's reason for a failed health check without a leader.
+const UNHEALTHY: &str = "RAFT NO LEADER";
 
 /// The path of each method below `/v3/`, and its path in gRPC.
 const ROUTES: [(&str, &str); 25] = [
@@ -77,14 +83,15 @@ impl Gateway {
     }
 
     /// Returns why a linearizable read of keys would fail.
-    async fn read_obstacle(&self) -> Option<&'static str> {
-        let system = Caller::system(&self.context);
-        if self.context.handle.readiness().stale_storage().is_some()
-            || system.read_keys::<()>(Kind::Status(true)).await.is_err()
-        {
-            return Some("RAFT NO LEADER");
+    async fn read_obstacle(&self) -> Option<String> {
+        if self.context.handle.readiness().stale_storage().is_some() {
+            return Some(UNHEALTHY.into());
         }
-        self.context.etcd_status().incomplete.then_some(INCOMPLETE)
+        match Caller::system(&self.context).read_keys::<()>(Kind::Status(true)).await {
+            Ok(_) => self.context.etcd_status().incomplete.then(|| INCOMPLETE.into()),
+            Err(Failure::Api(error @ ApiError::TooOld { .. })) => Some(error.to_string()),
+            Err(_) => Some(UNHEALTHY.into()),
+        }
     }
 
     /// Serves the paths beside the API.

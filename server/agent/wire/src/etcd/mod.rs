@@ -47,7 +47,8 @@ pub fn change(change: &pb::EtcdChange) -> Option<ChangeKind> {
 /// # Errors
 /// The invalid field, and its rule.
 pub fn import(batch: ImportEtcdKeysRequest) -> Result<Import, (&'static str, &'static str)> {
-    let ImportEtcdKeysRequest { expected_revision, replace, source_revision, leases, keys, more } = batch;
+    let ImportEtcdKeysRequest { expected_revision, replace, source_revision, leases, keys, more, source_cluster_id: _ } =
+        batch;
     if !(1..=MAX_SOURCE_REVISION).contains(&source_revision) {
         return Err(("source_revision", "must be 1 to 2^62"));
     }

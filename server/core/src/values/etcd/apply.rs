@@ -17,6 +17,11 @@ use crate::values::{
 };
 
 impl Machine {
+    /// Returns the counters of the key space, also before its first change.
+    pub(in crate::values) fn etcd_head(&self) -> Head {
+        self.etcd.unwrap_or_else(|| Head::unused(self.head.revision))
+    }
+
     /// Applies an entry. An entry that was already applied changes nothing, and its result is [`Error::Unknown`].
     ///
     /// # Errors
@@ -46,7 +51,7 @@ impl Machine {
     }
 
     pub(in crate::values) fn clean_up_etcd(&mut self, tables: &mut dyn TablesMut, cleanup: &Cleanup) -> Result<()> {
-        history::compact(tables, self.etcd.get_or_insert_default(), cleanup)?;
+        history::compact(tables, self.etcd.insert(self.etcd_head()), cleanup)?;
         for id in &cleanup.leases {
             if let Some(lease) = Lease::get(tables, *id, LeaseUser::Any)?.filter(|lease| lease.index <= cleanup.index) {
                 let mut writer = Writer::new(self, tables, cleanup.history_bytes == 0);
@@ -82,8 +87,7 @@ pub(super) struct Writer<'a> {
 impl<'a> Writer<'a> {
     fn new(machine: &'a mut Machine, tables: &'a mut dyn TablesMut, is_disk_full: bool) -> Self {
         let history_budget = Some(if is_disk_full { MAX_HISTORY_GROWTH } else { u64::MAX });
-        let head = machine.etcd.unwrap_or_else(|| Head::first(machine.head.revision));
-        Self { head, machine, tables, changed: 0, history_budget }
+        Self { head: machine.etcd_head(), machine, tables, changed: 0, history_budget }
     }
 
     /// Makes the changes so far count as no revision.

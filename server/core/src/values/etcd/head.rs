@@ -16,11 +16,13 @@ pub const HEAD_KEY: &[u8] = b"etcd";
 pub const QUOTA_BYTES: u64 = MAX_TOTAL_BYTES;
 /// Bytes that a key takes in addition to its name and its value.
 pub const KEY_OVERHEAD_BYTES: u64 = 96;
+/// Number of revisions of the values for which an unused key space keeps its revision.
+const UNUSED_REVISION_STEP: u64 = 1 << 16;
 
 /// The revisions and the size of the key space.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Head {
-    /// Revision of the last change. An unused key space is at revision 1.
+    /// Revision of the last change. An unused key space of a new cluster is at revision 1.
     pub revision: u64,
     /// The oldest revision that clients may read, or 0.
     pub compacted: u64,
@@ -102,12 +104,13 @@ impl Head {
         self.compacted.max(self.history_from)
     }
 
-    /// Returns the counters for the first change, at this revision of the values. If a forced cluster or a restore has skipped
+    /// Returns the counters before the first change, at this revision of the values. If a forced cluster or a restore has skipped
     /// revisions of the values, a lost copy may have had keys (D4).
-    pub(super) fn first(values_revision: u64) -> Self {
+    pub(in crate::values) fn unused(values_revision: u64) -> Self {
         let mut head = Self::default();
         if values_revision >= EPOCHS_SKIPPED {
-            head.continue_after(values_revision);
+            head.continue_after(values_revision.next_multiple_of(UNUSED_REVISION_STEP));
+            (head.own_revisions, head.was_written) = ([1, head.revision], true);
         }
         head
     }

@@ -144,7 +144,7 @@ impl Machine {
         (id, user): (i64, LeaseUser<'_>),
         renew: bool,
     ) -> core::result::Result<LeaseStatus, StorageError> {
-        let revision = self.etcd.unwrap_or_default().revision;
+        let revision = self.etcd_head().revision;
         let Some(lease) = Lease::get(tables, id, user)?.filter(|lease| lease.is_renewable || !renew) else {
             return Ok(LeaseStatus { times: None, revision });
         };

@@ -7,7 +7,7 @@ use super::{
     Error, Head, KeyRange, Operation, RangeQuery, Receipt, SortTarget, Txn, Verdict, head::KEY_OVERHEAD_BYTES,
     history::Position, snapshot::Snapshot,
 };
-use crate::values::{StorageError, record::Record, tables::Tables};
+use crate::values::{StorageError, head::Head as ValuesHead, record::Record, tables::Tables};
 
 /// A version of a key.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -67,7 +67,11 @@ pub struct Reader<'a> {
 impl<'a> Reader<'a> {
     /// Opens tables to which the machine was [flushed](crate::values::Machine::flush). Results may take `max_bytes` in all.
     pub fn new(tables: &'a dyn Tables, max_bytes: u64) -> Result<Self, StorageError> {
-        Ok(Self { tables, head: Head::load(tables)?.unwrap_or_default(), budget: Some(max_bytes) })
+        let head = match Head::load(tables)? {
+            Some(head) => head,
+            None => Head::unused(ValuesHead::load(tables)?.revision),
+        };
+        Ok(Self { tables, head, budget: Some(max_bytes) })
     }
 
     /// Lowers the bytes that results may take.

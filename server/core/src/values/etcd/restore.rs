@@ -40,7 +40,7 @@ impl Machine {
     }
 
     pub(in crate::values) fn stage_etcd_head(&mut self, mut row: &[u8]) -> Result<()> {
-        let (staged, head) = (Head::from(take_numbers(&mut row)?), self.etcd.get_or_insert_default());
+        let (staged, head) = (Head::from(take_numbers(&mut row)?), self.etcd.insert(self.etcd_head()));
         (head.staged_revision, head.is_staged_incomplete) = (staged.revision, staged.is_incomplete);
         Ok(())
     }
@@ -105,9 +105,9 @@ fn end_changed_leases(tables: &mut dyn TablesMut, is_foreign: bool) -> Result<()
     for (id, lease) in staged {
         let lease = match Lease::get(tables, id, LeaseUser::Any)? {
             Some(current) if has_same_keys(tables, id)? => Lease { index: 0, ..current },
-            // The client may still rely on the keys until its next renewal, so they stay for one time to live.
-            None if is_foreign => Lease { is_renewable: false, ..lease },
-            _ => Lease { seconds: 0, ..lease },
+            None if !is_foreign => Lease { seconds: 0, ..lease },
+            // The client may still rely on the keys, so they stay for one time to live.
+            _ => Lease { is_renewable: false, ..lease },
         };
         tables.insert(Table::StagedKeyLeases, &leases::row_key(id, &[]), &lease.encode())?;
     }

@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file quorate/v1/etcd.proto.
  */
 export const file_quorate_v1_etcd: GenFile = /*@__PURE__*/
-  fileDesc("ChVxdW9yYXRlL3YxL2V0Y2QucHJvdG8SCnF1b3JhdGUudjEifQoHRXRjZEtleRILCgNrZXkYASABKAwSDQoFdmFsdWUYAiABKAwSGAoQY3JlYXRlZF9yZXZpc2lvbhgDIAEoBBIZChFtb2RpZmllZF9yZXZpc2lvbhgEIAEoBBIPCgd2ZXJzaW9uGAUgASgEEhAKCGxlYXNlX2lkGAYgASgDIiwKCUV0Y2RMZWFzZRIKCgJpZBgBIAEoAxITCgt0dGxfc2Vjb25kcxgCIAEoBCJxChNMaXN0RXRjZEtleXNSZXF1ZXN0EhEKCXN0YXJ0X2tleRgBIAEoDBIPCgdlbmRfa2V5GAIgASgMEhEKCXBhZ2Vfc2l6ZRgDIAEoDRIQCghyZXZpc2lvbhgEIAEoBBIRCglrZXlzX29ubHkYBSABKAgidAoUTGlzdEV0Y2RLZXlzUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIhCgRrZXlzGAIgAygLMhMucXVvcmF0ZS52MS5FdGNkS2V5Eg0KBWNvdW50GAMgASgEIrQBChVJbXBvcnRFdGNkS2V5c1JlcXVlc3QSGQoRZXhwZWN0ZWRfcmV2aXNpb24YASABKAQSDwoHcmVwbGFjZRgCIAEoCBIXCg9zb3VyY2VfcmV2aXNpb24YAyABKAQSJQoGbGVhc2VzGAQgAygLMhUucXVvcmF0ZS52MS5FdGNkTGVhc2USIQoEa2V5cxgFIAMoCzITLnF1b3JhdGUudjEuRXRjZEtleRIMCgRtb3JlGAYgASgIIlgKFkltcG9ydEV0Y2RLZXlzUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchISCgpsZWFzZXNfZW5kGAIgASgIMsUBCgtFdGNkU2VydmljZRJXCgxMaXN0RXRjZEtleXMSHy5xdW9yYXRlLnYxLkxpc3RFdGNkS2V5c1JlcXVlc3QaIC5xdW9yYXRlLnYxLkxpc3RFdGNkS2V5c1Jlc3BvbnNlIgTo4BgDEl0KDkltcG9ydEV0Y2RLZXlzEiEucXVvcmF0ZS52MS5JbXBvcnRFdGNkS2V5c1JlcXVlc3QaIi5xdW9yYXRlLnYxLkltcG9ydEV0Y2RLZXlzUmVzcG9uc2UiBOjgGAhCfAoNaW8ucXVvcmF0ZS52MUIJRXRjZFByb3RvUAFaMGdpdGh1Yi5jb20vcXVvcmF0ZS9xdW9yYXRlL3Nkay1iaW5kaW5ncy9nby92MTt2MaICA1FSVKoCClF1b3JhdGUuVjHKAgpRdW9yYXRlXFYx6gILUXVvcmF0ZTo6VjFiBnByb3RvMw", [file_quorate_v1_common, file_quorate_v1_rights]);
+  fileDesc("ChVxdW9yYXRlL3YxL2V0Y2QucHJvdG8SCnF1b3JhdGUudjEifQoHRXRjZEtleRILCgNrZXkYASABKAwSDQoFdmFsdWUYAiABKAwSGAoQY3JlYXRlZF9yZXZpc2lvbhgDIAEoBBIZChFtb2RpZmllZF9yZXZpc2lvbhgEIAEoBBIPCgd2ZXJzaW9uGAUgASgEEhAKCGxlYXNlX2lkGAYgASgDIiwKCUV0Y2RMZWFzZRIKCgJpZBgBIAEoAxITCgt0dGxfc2Vjb25kcxgCIAEoBCJxChNMaXN0RXRjZEtleXNSZXF1ZXN0EhEKCXN0YXJ0X2tleRgBIAEoDBIPCgdlbmRfa2V5GAIgASgMEhEKCXBhZ2Vfc2l6ZRgDIAEoDRIQCghyZXZpc2lvbhgEIAEoBBIRCglrZXlzX29ubHkYBSABKAgidAoUTGlzdEV0Y2RLZXlzUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIhCgRrZXlzGAIgAygLMhMucXVvcmF0ZS52MS5FdGNkS2V5Eg0KBWNvdW50GAMgASgEIs8BChVJbXBvcnRFdGNkS2V5c1JlcXVlc3QSGQoRZXhwZWN0ZWRfcmV2aXNpb24YASABKAQSDwoHcmVwbGFjZRgCIAEoCBIXCg9zb3VyY2VfcmV2aXNpb24YAyABKAQSJQoGbGVhc2VzGAQgAygLMhUucXVvcmF0ZS52MS5FdGNkTGVhc2USIQoEa2V5cxgFIAMoCzITLnF1b3JhdGUudjEuRXRjZEtleRIMCgRtb3JlGAYgASgIEhkKEXNvdXJjZV9jbHVzdGVyX2lkGAcgASgEIlgKFkltcG9ydEV0Y2RLZXlzUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchISCgpsZWFzZXNfZW5kGAIgASgIMsUBCgtFdGNkU2VydmljZRJXCgxMaXN0RXRjZEtleXMSHy5xdW9yYXRlLnYxLkxpc3RFdGNkS2V5c1JlcXVlc3QaIC5xdW9yYXRlLnYxLkxpc3RFdGNkS2V5c1Jlc3BvbnNlIgTo4BgDEl0KDkltcG9ydEV0Y2RLZXlzEiEucXVvcmF0ZS52MS5JbXBvcnRFdGNkS2V5c1JlcXVlc3QaIi5xdW9yYXRlLnYxLkltcG9ydEV0Y2RLZXlzUmVzcG9uc2UiBOjgGAhCfAoNaW8ucXVvcmF0ZS52MUIJRXRjZFByb3RvUAFaMGdpdGh1Yi5jb20vcXVvcmF0ZS9xdW9yYXRlL3Nkay1iaW5kaW5ncy9nby92MTt2MaICA1FSVKoCClF1b3JhdGUuVjHKAgpRdW9yYXRlXFYx6gILUXVvcmF0ZTo6VjFiBnByb3RvMw", [file_quorate_v1_common, file_quorate_v1_rights]);
 
 /**
  * A key of etcd's clients.
@@ -232,6 +232,13 @@ export type ImportEtcdKeysRequest = Message<"quorate.v1.ImportEtcdKeysRequest"> 
    * @generated from field: bool more = 6;
    */
   more: boolean;
+
+  /**
+   * The `cluster_id` in the responses of the other cluster; 0 if it is unknown. A cluster refuses its own.
+   *
+   * @generated from field: uint64 source_cluster_id = 7;
+   */
+  sourceClusterId: bigint;
 };
 
 /**
@@ -255,8 +262,8 @@ export type ImportEtcdKeysResponse = Message<"quorate.v1.ImportEtcdKeysResponse"
   header?: ResponseHeader | undefined;
 
   /**
-   * True if the imported leases end after one time to live, because clients have written to this cluster before. A
-   * client that has lost a lock to the import then notices that at its next renewal.
+   * True if the imported leases end after one time to live, because clients may have written to this cluster before.
+   * A client that has lost a lock to the import then notices that at its next renewal.
    *
    * @generated from field: bool leases_end = 2;
    */
@@ -295,8 +302,8 @@ export const EtcdService: GenService<{
    * Stores a batch of the keys and leases of another cluster, with their revisions. Open watches of keys end as
    * compacted. After an error, start again with the first batch and `replace`.
    *
-   * Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, or a client wrote between two batches), LIMIT_REACHED,
-   * QUORUM_LOST, OUTCOME_UNKNOWN.
+   * Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, a client wrote between two batches, or the source is this
+   * cluster), LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.
    *
    * @generated from rpc quorate.v1.EtcdService.ImportEtcdKeys
    */

@@ -61,6 +61,10 @@ fn s1_restore_ends_the_leases_whose_keys_it_changes() {
     restore(&mut store, &backup, true);
     assert_eq!([1, 2, 3, 4].map(|id| lease_is_alive(&mut store, id, true)), [true, false, false, false]);
     store.pass(0);
+    store.pass(599_000);
+    assert_eq!(store.names(), ["kept", "released", "retaken"], "a restore loses no key of a live lease");
+    assert!(lease_is_alive(&mut store, 1, true));
+    store.pass(2000);
     assert_eq!((store.names(), store.head().leases), (["kept".into()].into(), 1));
 }
 
@@ -109,8 +113,10 @@ fn expiry_between_two_imports_is_no_write_of_a_client() {
 fn d4_first_key_of_a_forced_cluster_has_no_revision_of_the_lost_one() {
     let mut store = Store::default();
     store.machine.skip_revisions(WallTime(1_800_000_000_000));
+    let unused = store.head();
+    assert!(unused.oldest_watch() > 1_800_000_000_000_000, "a watch of the lost cluster must end");
     store.write(put("a", b"", 0)).unwrap();
-    assert!(store.head().oldest_watch() > 1_800_000_000_000_000);
+    assert_eq!((store.head().revision, store.head().oldest_watch()), (unused.revision + 1, unused.oldest_watch()));
 }
 
 #[test]
