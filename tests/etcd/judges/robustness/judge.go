@@ -17,7 +17,7 @@ import (
 	"go.uber.org/zap"
 )
 
-const linearizationLimit = time.Minute
+const linearizationLimit = 5 * time.Minute
 
 // judge demands Success from each check of the suite, which by itself also accepts a check that it has skipped.
 // If it finds no linearization, it draws the history in a file.
