@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_core::{
     request::Certainty,
     types::{Duration, Instant, Path},
-    values::{Condition, Outcome, Page, RETRY_WINDOW, Usage, Value, ValuesChange},
+    values::{Condition, Outcome, Page, RETRY_WINDOW, Usage, Value, ValuesChange, etcd},
 };
 
 use super::cluster::Attempt;
@@ -167,6 +167,8 @@ impl Checker {
             bytes,
             revision: self.revision(),
             applied: usage.applied,
+            // A restore raises the revision of an empty key space too.
+            etcd: etcd::Head { count: 0, bytes: 0, history_bytes: 0, leases: 0, ..usage.etcd },
             ..Usage::default()
         };
         ensure(usage == expected, "D5", || format!("{usage:?} remains instead of {expected:?}"))
