@@ -14818,7 +14818,7 @@ pub mod etcd_service_client {
             self.inner.unary(req, path, codec).await
         }
         /// Stores a batch of the keys and leases of another cluster, with their revisions. Open watches of keys end as
-        /// compacted. After an error, start again with the first batch and `replace`.
+        /// compacted. After an error, start again with the first batch and `replace` if ListEtcdKeys calls the import incomplete.
         ///
         /// Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, a client wrote between two batches, or the source is this
         /// cluster), LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.
@@ -14873,7 +14873,7 @@ pub mod etcd_service_server {
             tonic::Status,
         >;
         /// Stores a batch of the keys and leases of another cluster, with their revisions. Open watches of keys end as
-        /// compacted. After an error, start again with the first batch and `replace`.
+        /// compacted. After an error, start again with the first batch and `replace` if ListEtcdKeys calls the import incomplete.
         ///
         /// Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, a client wrote between two batches, or the source is this
         /// cluster), LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.

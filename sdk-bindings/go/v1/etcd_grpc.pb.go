@@ -39,7 +39,7 @@ type EtcdServiceClient interface {
 	// Errors: BAD_REQUEST, CLUSTER_STATE (also while an import is incomplete), QUORUM_LOST, REVISION_COMPACTED, LIMIT_REACHED.
 	ListEtcdKeys(ctx context.Context, in *ListEtcdKeysRequest, opts ...grpc.CallOption) (*ListEtcdKeysResponse, error)
 	// Stores a batch of the keys and leases of another cluster, with their revisions. Open watches of keys end as
-	// compacted. After an error, start again with the first batch and `replace`.
+	// compacted. After an error, start again with the first batch and `replace` if ListEtcdKeys calls the import incomplete.
 	//
 	// Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, a client wrote between two batches, or the source is this
 	// cluster), LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.
@@ -88,7 +88,7 @@ type EtcdServiceServer interface {
 	// Errors: BAD_REQUEST, CLUSTER_STATE (also while an import is incomplete), QUORUM_LOST, REVISION_COMPACTED, LIMIT_REACHED.
 	ListEtcdKeys(context.Context, *ListEtcdKeysRequest) (*ListEtcdKeysResponse, error)
 	// Stores a batch of the keys and leases of another cluster, with their revisions. Open watches of keys end as
-	// compacted. After an error, start again with the first batch and `replace`.
+	// compacted. After an error, start again with the first batch and `replace` if ListEtcdKeys calls the import incomplete.
 	//
 	// Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, a client wrote between two batches, or the source is this
 	// cluster), LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.

@@ -62,7 +62,8 @@ async fn u1_misbehaving_services_are_reported_and_block_no_others() {
         let folder = agent.spec().data.join("services/flood.0");
         let logs = fs::read_dir(folder).into_iter().flatten().flatten();
         let logs = logs.filter(|entry| entry.file_name().to_string_lossy().starts_with("log"));
-        let bytes: u64 = logs.map(|entry| entry.metadata().unwrap().len()).sum();
+        // A rotation may remove a file after it was listed.
+        let bytes: u64 = logs.flat_map(|entry| entry.metadata()).map(|file| file.len()).sum();
         assert!(bytes <= 3 * 65_536, "{bytes} bytes of log");
     }
     apply(n1, Vec::new()).await.unwrap();

@@ -290,6 +290,7 @@ async fn d4_cluster_that_is_forced_from_before_the_first_write_ends_watches_and_
     let client = cluster.agent("n3").client();
     let plan = wait_for("a dry run", MAX_WAIT, async || client.force_new_cluster("", true).await).await;
     assert!(plan.consequences.iter().any(|line| line.contains("access rules go back")), "{plan:?}");
+    assert!(plan.consequences.iter().any(|line| line.contains("leader keys")), "{plan:?}");
     wait_for("a new cluster", MAX_WAIT, async || client.force_new_cluster(&plan.cluster_uid, false).await).await;
 
     let empty = wait_for("a read", MAX_WAIT, async || etcd.range(under("/")).await).await;
@@ -373,6 +374,25 @@ async fn health_is_false_while_the_disks_of_a_majority_hang() {
 }
 
 #[tokio::test]
+async fn voter_with_a_hanging_disk_serves_watches_through_the_leader() {
+    let mut plan = with_listeners(plan(3));
+    let disks: Vec<_> = plan.specs().iter_mut().map(|spec| (spec.name.clone(), BrokenDisk::attach(spec))).collect();
+    let cluster = plan.start_with_quorum().await;
+    let leader = cluster.primary().await;
+    let (name, disk) = disks.iter().find(|(name, _)| *name != leader).unwrap();
+    let [writer, etcd] = [&leader, name].map(|name| Etcd::at(cluster.agent(name)));
+    // This lease outlasts the time after which a stale agent ends its streams.
+    let lease = writer.grant(12).await.unwrap();
+    let revision = writer.put("/a", b"", lease).await.unwrap();
+    let (mut watch, _) = etcd.watch("/", revision + 1).await.unwrap();
+    disk.hold_syncs();
+    writer.put("/b", b"", 0).await.unwrap();
+    wait_until("the reason", async || http(&etcd.address, "GET /health", &[]).await.contains("no current copy")).await;
+    assert_eq!(watch.revisions(2).await, [revision + 1, revision + 2]);
+    disk.repair();
+}
+
+#[tokio::test]
 async fn d6_renewal_reaches_the_next_leader_while_the_disk_of_the_leader_hangs() {
     let mut plan = with_listeners(plan(3));
     let disks: Vec<_> = plan.specs().iter_mut().map(|spec| (spec.name.clone(), BrokenDisk::attach(spec))).collect();
@@ -453,6 +473,10 @@ async fn s1_cancelled_wait_leaves_the_queue_unless_a_retry_has_its_place() {
         early.abort();
     }
     wait_for_versions(&[1, 2]).await;
+    let late = lock(lease);
+    wait_for_versions(&[1, 3]).await;
+    late.abort();
+    wait_for_versions(&[1]).await;
     LockClient::new(etcd.channel.clone()).unlock(UnlockRequest { key }).await.unwrap();
     assert_eq!(tokio::time::timeout(MAX_WAIT, retry).await.unwrap().unwrap(), format!("/l/{lease:x}").as_bytes());
 }
@@ -504,13 +528,35 @@ async fn copy_keeps_revisions_and_leases_and_replaces_only_when_asked() {
     copy(&["--replace", "--yes", "--prefix=/typo/"]).await.assert_exit(4, "nothing was changed");
     let itself = ["value", "copy-etcd", "--replace", "--yes", "--prefix=/1/1", "--from", &target.address];
     cli.run(&itself).await.assert_exit(5, "this cluster itself");
-    assert_eq!(target.all().await.len(), 75);
+    assert!(target.all().await == keys[75..]);
 
     copy(&["--replace", "--yes"]).await.assert_exit(0, "");
-    assert!(target.all().await == keys && target.put("/new", b"", unused).await.unwrap() > last);
+    let mut copied = target.all().await;
+    for (copy, key) in copied.iter_mut().zip(&keys) {
+        assert!(std::mem::replace(&mut copy.mod_revision, key.mod_revision) > last, "the first copy had the number");
+    }
+    assert!(copied == keys && target.put("/new", b"", unused).await.unwrap() > last);
     assert_eq!(cli.stdout(&["value", "get", "--etcd", "/0/0"]).await, "again");
     cli.run(&["value", "get", "/0/0/x", "--etcd"]).await.assert_exit(4, "there is no key");
     copy(&["--replace", "--yes"]).await.assert_exit(0, "the copied leases cannot be renewed");
+}
+
+#[tokio::test]
+async fn displaced_copy_gets_no_advice_to_replace_the_keys() {
+    let (cluster, _) = start(1).await;
+    let import = async |expected_revision, more| {
+        let batch =
+            v1::ImportEtcdKeysRequest { expected_revision, replace: true, source_revision: 5, more, ..<_>::default() };
+        let call = |attempt: Attempt| {
+            let request = attempt.request(batch.clone());
+            async move { attempt.etcd().import_etcd_keys(request).await }
+        };
+        client(&cluster).call(Safety::AtMostOnce, call).await
+    };
+    let first = import(0, true).await.unwrap().header.unwrap().revision;
+    import(0, false).await.unwrap();
+    let error = import(first, false).await.unwrap_err().to_string();
+    assert!(error.contains("another copy") && !error.contains("--replace"), "{error}");
 }
 
 #[tokio::test]

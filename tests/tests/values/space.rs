@@ -109,8 +109,12 @@ mod as_root {
     async fn d5_copy_of_etcd_that_has_filled_the_disk_can_be_replaced() {
         let mut plan = with_listeners(plan(1));
         let _disk = SmallDisk::attach(&mut plan.specs()[0], "140m");
-        let cluster = plan.start_with_quorum().await;
-        let import = async |expected_revision: u64, more| {
+        let (cluster, old) = tokio::join!(plan.start_with_quorum(), with_listeners(self::plan(1)).start_with_quorum());
+        let source = Etcd::at(old.agent("n1"));
+        for number in 0..10 {
+            source.put(&format!("/{number}"), &vec![7; MIB], 0).await.unwrap();
+        }
+        let import = async |expected_revision: u64| {
             let key = v1::EtcdKey {
                 key: format!("/{expected_revision}").into(),
                 value: vec![7; MIB],
@@ -124,7 +128,7 @@ mod as_root {
                 replace: true,
                 source_revision: 2,
                 keys: vec![key],
-                more,
+                more: true,
                 ..<_>::default()
             };
             let call = |attempt: Attempt| {
@@ -135,13 +139,17 @@ mod as_root {
         };
         let mut revision = 0;
         let refusal = loop {
-            match import(revision, true).await {
+            match import(revision).await {
                 Ok(next) => revision = next,
                 Err(refusal) => break refusal,
             }
         };
         assert!(refusal.to_string().contains("space"), "{refusal}");
-        import(0, false).await.unwrap();
+        cluster
+            .cli(&["n1"])
+            .run(&["value", "copy-etcd", "--replace", "--yes", "--from", &source.address])
+            .await
+            .assert_exit(0, "");
         let etcd = Etcd::at(cluster.agent("n1"));
         wait_for("a write", MAX_WAIT, async || etcd.put("/a", &vec![7; MIB], 0).await).await;
     }

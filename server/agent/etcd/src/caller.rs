@@ -11,8 +11,8 @@ use hyper::{
 use quorate_agent_access::{AccessError, Method, Permit};
 use quorate_agent_api::{ApiError, Caller, Context, etcd::id_of};
 use quorate_agent_transport::SocketInfo;
-use quorate_core::{NotReady, Readiness};
-use quorate_proto::etcd::etcdserverpb::ResponseHeader;
+use quorate_core::{NotReady, Readiness, StaleReason};
+use quorate_proto::{etcd::etcdserverpb::ResponseHeader, store::v1::etcd_request::Kind};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Request, Response, Status};
@@ -75,6 +75,21 @@ fn no_leader(context: &Context) -> Status {
     if is_leaving(&context.handle.readiness()) { status(ApiError::Stopping) } else { Status::unavailable(NO_LEADER) }
 }
 
+/// Waits until the data has been stale for [`STALE_TIMEOUT`]. A voter whose own copy lags has current data while the leader answers.
+async fn wait_until_stale(system: &Caller) {
+    let mut readiness = system.handle.watch_readiness();
+    while readiness.wait_for(|now| now.stale_storage().is_some()).await.is_ok() {
+        let recovery = timeout(STALE_TIMEOUT, readiness.wait_for(|now| now.stale_storage().is_none()));
+        if recovery.await.is_ok_and(|now| now.is_ok()) {
+            continue;
+        }
+        let probe = || Box::pin(timeout(STALE_TIMEOUT, system.read_keys::<()>(Kind::Status(true))));
+        if system.handle.readiness().stale != Some(StaleReason::Database) || !matches!(probe().await, Ok(Ok(_))) {
+            return;
+        }
+    }
+}
+
 fn is_leaving(readiness: &Readiness) -> bool {
     readiness.not_ready == Some(NotReady::Leaving)
 }
@@ -133,20 +148,13 @@ impl Call {
 
     /// Waits until the call must end, and returns its error. etcd would leave a client without `hasleader` at a member that is cut off.
     pub fn end(&self) -> impl Future<Output = Status> + Send + use<> {
-        let (mut readiness, mut cluster) = (self.caller.handle.watch_readiness(), self.caller.handle.watch_cluster());
+        let (system, mut cluster) = (Caller::system(&self.caller.context), self.caller.handle.watch_cluster());
         let (stopping, uid) = (self.caller.stopping.clone(), *cluster.borrow());
-        let stale = async move {
-            while readiness.wait_for(|now| now.stale_storage().is_some()).await.is_ok()
-                && timeout(STALE_TIMEOUT, readiness.wait_for(|now| now.stale_storage().is_none()))
-                    .await
-                    .is_ok_and(|now| now.is_ok())
-            {}
-        };
         async move {
             tokio::select! {
                 () = stopping.cancelled() => status(ApiError::Stopping),
                 _ = cluster.wait_for(|now| *now != uid) => Status::unavailable(NO_LEADER),
-                () = stale => Status::unavailable(NO_LEADER),
+                () = wait_until_stale(&system) => Status::unavailable(NO_LEADER),
             }
         }
     }

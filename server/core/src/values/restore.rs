@@ -14,7 +14,7 @@ use super::{
 use crate::{database::skip_numbers, types::WallTime};
 
 /// Upper bound on the revisions that a cluster issues in a second.
-const REVISIONS_PER_SECOND: u64 = 1_000_000;
+pub(super) const REVISIONS_PER_SECOND: u64 = 1_000_000;
 /// Each staged table, and the table that it replaces.
 const STAGED_TABLES: [(Table, Table); 3] =
     [(Table::StagedValues, Table::Values), (Table::StagedChunks, Table::Chunks), (Table::StagedLeases, Table::Leases)];
@@ -90,9 +90,9 @@ impl Machine {
         }
         let revision = head.revision.max(core::mem::take(&mut head.staged_revision)) + 1;
         self.continue_at(revision);
-        self.activate_keys(tables, !is_same_cluster)?;
+        self.activate_keys(tables, !is_same_cluster, time)?;
         if self.head.has_history && !is_same_cluster {
-            self.skip_revisions(time);
+            self.skip_value_revisions(time);
             if was_written {
                 replace_ambiguous_revisions(tables, self.head.revision)?;
             }
@@ -108,10 +108,12 @@ impl Machine {
 
     /// Skips all revisions that another copy of these values may have issued (D4).
     pub fn skip_revisions(&mut self, time: WallTime) {
+        self.skip_value_revisions(time);
+        self.etcd.iter_mut().for_each(|head| head.skip_revisions(time));
+    }
+
+    fn skip_value_revisions(&mut self, time: WallTime) {
         self.continue_at(skip_numbers(self.head.revision, time, REVISIONS_PER_SECOND));
-        self.etcd
-            .iter_mut()
-            .for_each(|head| head.continue_after(skip_numbers(head.revision, time, REVISIONS_PER_SECOND)));
     }
 
     /// Sets the revision, so that all watches begin again with a snapshot.

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use prost::Message;
 use quorate::v1::{EtcdKey, EtcdLease, ImportEtcdKeysRequest, ImportEtcdKeysResponse};
-use quorate::{Attempt, Safety};
+use quorate::{Attempt, Reason, Safety};
 use quorate_proto::etcd::mvccpb::KeyValue;
 
 use super::source::Source;
@@ -29,7 +29,13 @@ const MAX_LEASES: usize = 100_000;
 const BATCH_BYTES: usize = 256 * 1024;
 /// The keys of a shorter lease are stored last, so that its time starts as late as possible.
 const SHORT_LEASE_SECONDS: u64 = 900;
+/// Time for which a batch waits for space. Agents need seconds to free the space of replaced keys.
+const SPACE_TIMEOUT: Duration = Duration::from_secs(30);
+const SPACE_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+/// Another copy may have replaced this one, or its last batch may be stored. A repetition would then delete new writes.
+const INTERRUPTED: &str =
+    "the copy was interrupted; repeat it with --replace only if `quorate status` calls it incomplete";
 const LEASES_END_WARNING: &str = "the copied leases cannot be renewed, since clients may have written to this cluster before: \
     their keys go after one time to live, unless the programs take new leases";
 
@@ -169,9 +175,18 @@ async fn send(app: &App, batch: &mut ImportEtcdKeysRequest, has_more: bool) -> R
         let request = attempt.request(batch.clone());
         async move { attempt.etcd().import_etcd_keys(request).await }
     };
-    let response = app.client.call(Safety::AtMostOnce, call).await.map_err(|error| match batch.expected_revision {
+    let deadline = Instant::now() + SPACE_TIMEOUT;
+    let result = loop {
+        match app.client.call(Safety::AtMostOnce, call).await {
+            Err(error) if error.reason() == Some(&Reason::LimitReached) && Instant::now() < deadline => {
+                tokio::time::sleep(SPACE_RETRY_INTERVAL).await;
+            }
+            result => break result,
+        }
+    };
+    let response = result.map_err(|error| match batch.expected_revision {
         0 => Failure::Call(error),
-        _ => Failure::Partial { done: "the copy is incomplete, so repeat it with --replace".into(), error },
+        _ => Failure::Partial { done: INTERRUPTED.into(), error },
     })?;
     let expected_revision = response.header.as_ref().map_or(0, |header| header.revision);
     *batch = ImportEtcdKeysRequest { expected_revision, source_revision: batch.source_revision, ..<_>::default() };

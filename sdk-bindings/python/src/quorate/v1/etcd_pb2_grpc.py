@@ -67,7 +67,7 @@ class EtcdServiceServicer(object):
 
     def ImportEtcdKeys(self, request, context):
         """Stores a batch of the keys and leases of another cluster, with their revisions. Open watches of keys end as
-        compacted. After an error, start again with the first batch and `replace`.
+        compacted. After an error, start again with the first batch and `replace` if ListEtcdKeys calls the import incomplete.
 
         Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, a client wrote between two batches, or the source is this
         cluster), LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.

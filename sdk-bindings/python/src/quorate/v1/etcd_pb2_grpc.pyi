@@ -44,7 +44,7 @@ class EtcdServiceStub:
     """
     ImportEtcdKeys: _grpc.UnaryUnaryMultiCallable[_etcd_pb2.ImportEtcdKeysRequest, _etcd_pb2.ImportEtcdKeysResponse]
     """Stores a batch of the keys and leases of another cluster, with their revisions. Open watches of keys end as
-    compacted. After an error, start again with the first batch and `replace`.
+    compacted. After an error, start again with the first batch and `replace` if ListEtcdKeys calls the import incomplete.
 
     Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, a client wrote between two batches, or the source is this
     cluster), LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.
@@ -66,7 +66,7 @@ class EtcdServiceAsyncStub(EtcdServiceStub):
     """
     ImportEtcdKeys: _aio.UnaryUnaryMultiCallable[_etcd_pb2.ImportEtcdKeysRequest, _etcd_pb2.ImportEtcdKeysResponse]  # type: ignore[assignment]
     """Stores a batch of the keys and leases of another cluster, with their revisions. Open watches of keys end as
-    compacted. After an error, start again with the first batch and `replace`.
+    compacted. After an error, start again with the first batch and `replace` if ListEtcdKeys calls the import incomplete.
 
     Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, a client wrote between two batches, or the source is this
     cluster), LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.
@@ -97,7 +97,7 @@ class EtcdServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_etcd_pb2.ImportEtcdKeysResponse, _abc.Awaitable[_etcd_pb2.ImportEtcdKeysResponse]]:
         """Stores a batch of the keys and leases of another cluster, with their revisions. Open watches of keys end as
-        compacted. After an error, start again with the first batch and `replace`.
+        compacted. After an error, start again with the first batch and `replace` if ListEtcdKeys calls the import incomplete.
 
         Errors: BAD_REQUEST, CLUSTER_STATE (there are keys, a client wrote between two batches, or the source is this
         cluster), LIMIT_REACHED, QUORUM_LOST, OUTCOME_UNKNOWN.

@@ -14,7 +14,9 @@ use super::{Issuer, ask};
 pub(super) fn hosts(config: &Config) -> Vec<String> {
     let advertised =
         config.networks.iter().map(|network| network.advertise.to_string()).chain(config.api_advertise.clone());
-    let addresses = advertised.chain([config.api_listen.to_string(), "127.0.0.1:0".to_owned(), "[::1]:0".to_owned()]);
+    let etcd = config.etcd_listen.iter().map(ToString::to_string).chain(config.etcd_advertise.clone());
+    let addresses =
+        advertised.chain(etcd).chain([config.api_listen.to_string(), "127.0.0.1:0".to_owned(), "[::1]:0".to_owned()]);
     let hosts = addresses.filter_map(|address| Some(address.rsplit_once(':')?.0.trim_matches(['[', ']']).to_owned()));
     let is_host = |host: &String| {
         host.is_ascii() && !host.contains('%') && !host.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified())
@@ -41,4 +43,16 @@ pub(super) async fn renew(issuer: &Issuer, handle: &Handle, hosts: &[String]) ->
         CertifyRequest { signing_request, name: issuer.me.to_string(), hosts: hosts.to_vec(), ..<_>::default() };
     let chain = ask(handle, None, Kind::Certify(request), None).await?.chain;
     credentials.install_for_api(chain, hosts.to_vec()).map_err(|_| Refusal::BadRequest)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn certificate_has_the_hosts_of_the_etcd_listener() {
+        let text = "cluster = 'c'\n[etcd]\nlisten = '127.0.0.9:2379'\nadvertise = 'etcd1.example.test'";
+        let hosts = hosts(&Config::parse(text).unwrap());
+        assert!(["127.0.0.9", "etcd1.example.test"].iter().all(|host| hosts.contains(&host.to_string())), "{hosts:?}");
+    }
 }

@@ -6,7 +6,7 @@ use std::hash::Hasher;
 
 use prost::Message;
 use quorate_agent_access::AccessError;
-use quorate_core::{types::Features, values::etcd::Error};
+use quorate_core::{StaleReason, types::Features, values::etcd::Error};
 use quorate_proto::store::v1::{EtcdAnswer, EtcdChange, EtcdPieceQuery, EtcdRequest, etcd_change, etcd_request::Kind};
 use siphasher::sip::SipHasher13;
 
@@ -69,11 +69,17 @@ impl Caller {
         self.request_keys(kind).await
     }
 
-    /// Reads the copy of this node, or asks the leader if that copy is missing or behind an earlier answer of this agent.
+    /// Reads the copy of this node, or asks the leader if that copy is missing, lags, or is behind an earlier answer of this agent.
     pub async fn read_keys_locally<T: Message + Default>(&self, kind: Kind) -> Revised<T> {
         self.check_cluster()?;
         let min_index = if matches!(kind, Kind::Events(_)) { 0 } else { self.etcd_status().index };
-        if self.handle.store().await.map_err(ApiError::from)?.is_some_and(|store| store.usage().applied >= min_index)
+        if self.handle.readiness().stale != Some(StaleReason::Database)
+            && self
+                .handle
+                .store()
+                .await
+                .map_err(ApiError::from)?
+                .is_some_and(|store| store.usage().applied >= min_index)
             && let Some(values) = self.handle.local_values()
             && let Ok(answer) = values.read_etcd(kind.clone()).await
         {

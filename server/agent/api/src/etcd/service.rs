@@ -126,12 +126,13 @@ fn api_error(caller: &Caller, failure: Failure, revision: u64) -> ApiError {
         }
         Failure::Refused(Error::ImportConflict) => ApiError::ClusterState {
             state: "keys",
-            text: "the keys have changed during the import: stop etcd's clients, and start again with --replace",
+            text: "another copy or a restore has replaced the keys of this one",
         },
         Failure::Refused(Error::Incomplete) => ApiError::ClusterState { state: "keys", text: super::INCOMPLETE },
-        Failure::Refused(Error::NoSpace) => {
-            ApiError::LimitReached { resource: "space for the keys of etcd's clients", limit: None }
-        }
+        Failure::Refused(Error::NoSpace) => ApiError::LimitReached {
+            resource: "space for the keys of etcd's clients, on a disk or in their quota",
+            limit: None,
+        },
         Failure::Refused(Error::AccountLimit) => {
             ApiError::LimitReached { resource: "values of the account", limit: None }
         }

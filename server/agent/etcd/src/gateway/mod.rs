@@ -18,6 +18,7 @@ use quorate_agent_api::{
     ApiError, ApiService, Caller, Context, RequestLimitLayer,
     etcd::{Failure, INCOMPLETE},
 };
+use quorate_core::StaleReason;
 use quorate_proto::store::v1::etcd_request::Kind;
 use serde_json::json;
 use tonic::{Status, body::Body, client::Grpc, metadata::MetadataMap};
@@ -84,8 +85,10 @@ impl Gateway {
 
     /// Returns why a linearizable read of keys would fail.
     async fn read_obstacle(&self) -> Option<String> {
-        if self.context.handle.readiness().stale_storage().is_some() {
-            return Some(UNHEALTHY.into());
+        match self.context.handle.readiness().stale_storage() {
+            Some(reason @ StaleReason::Database) => return Some(format!("the node {reason}: see `quorate status`")),
+            Some(_) => return Some(UNHEALTHY.into()),
+            None => {}
         }
         match Caller::system(&self.context).read_keys::<()>(Kind::Status(true)).await {
             Ok(_) => self.context.etcd_status().incomplete.then(|| INCOMPLETE.into()),

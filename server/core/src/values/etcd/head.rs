@@ -1,11 +1,13 @@
 //! Counters of the key space, which are kept in the table `Meta`.
 
 use crate::{
-    database::EPOCHS_SKIPPED,
+    database::{EPOCHS_SKIPPED, skip_numbers},
+    types::WallTime,
     values::{
         MAX_TOTAL_BYTES,
         codec::encode,
         head::read,
+        restore::REVISIONS_PER_SECOND,
         tables::{Result, Table, Tables, TablesMut},
     },
 };
@@ -42,7 +44,7 @@ pub struct Head {
     pub is_incomplete: bool,
     /// The same for the backup that is being restored.
     pub is_staged_incomplete: bool,
-    /// The first and the last revision that this cluster has made, or zeros. Another cluster has used the same numbers.
+    /// The first and the last revision that clients may have seen in this cluster, or zeros. Another cluster has used the same numbers.
     pub own_revisions: [u64; 2],
     /// Whether a client may ever have changed a key. An import and an expiry do not count.
     pub was_written: bool,
@@ -113,6 +115,17 @@ impl Head {
             (head.own_revisions, head.was_written) = ([1, head.revision], true);
         }
         head
+    }
+
+    /// Returns whether a client may know this revision from this cluster. A key from elsewhere must not have it (D4).
+    pub(super) fn has_used(&self, revision: u64) -> bool {
+        let [first, last] = self.own_revisions;
+        last > 0 && (first..=last).contains(&revision)
+    }
+
+    /// Skips all revisions that another copy may have issued (D4).
+    pub(in crate::values) fn skip_revisions(&mut self, time: WallTime) {
+        self.continue_after(skip_numbers(self.revision, time, REVISIONS_PER_SECOND));
     }
 
     /// Begins the next revision.

@@ -43,7 +43,6 @@ impl Writer<'_> {
             leases::for_each(self.tables, |id, lease| all.push((id, lease)))?;
             all.iter().try_for_each(|(id, lease)| self.revoke(*id, lease))?;
         }
-        let [first_own, last_own] = self.head.own_revisions;
         // A client may have taken a lock here with a lease of the same id, and must notice that an import has removed it (S1).
         let is_renewable = !self.head.was_written;
         for (id, seconds) in &import.leases {
@@ -54,13 +53,16 @@ impl Writer<'_> {
         for KeyValue { key, value, created, modified, version, lease } in &import.keys {
             self.delete_range(&KeyRange::key(key))?;
             // A client may know another value under such a revision, and must fail to compare it (D4).
-            let modified = if (first_own..=last_own).contains(modified) { self.head.revision + 1 } else { *modified };
+            let modified = if self.head.has_used(*modified) { self.head.revision + 1 } else { *modified };
             let meta = ValueMeta { created: *created, modified, time: entry.time, lease: lease.cast_unsigned() };
             self.insert(key, Record { meta, version: *version, ..Record::default() }, value)?;
         }
         self.discard_changes();
         self.head.is_incomplete = import.has_more;
         self.head.continue_after(import.source_revision);
+        if !import.has_more {
+            self.head.own_revisions = [1, self.head.revision];
+        }
         Ok(None)
     }
 

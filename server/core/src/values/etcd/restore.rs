@@ -4,6 +4,7 @@ use super::{
     Head, LeaseUser, MAX_LEASE_SECONDS, MAX_REQUEST_BYTES,
     leases::{self, Lease, LeaseKeys},
 };
+use crate::types::WallTime;
 use crate::values::{
     Machine,
     codec::take_numbers,
@@ -51,17 +52,25 @@ impl Machine {
     }
 
     /// Replaces the keys by the staged ones, whose chunks the caller activates. `is_foreign` marks the backup of another cluster.
-    pub(in crate::values) fn activate_keys(&mut self, tables: &mut dyn TablesMut, is_foreign: bool) -> Result<()> {
+    pub(in crate::values) fn activate_keys(
+        &mut self,
+        tables: &mut dyn TablesMut,
+        is_foreign: bool,
+        time: WallTime,
+    ) -> Result<()> {
         let Some(old) = self.etcd else { return Ok(()) };
         let mut head = Head { revision: old.revision, is_incomplete: old.is_staged_incomplete, ..Head::default() };
         head.continue_after(old.staged_revision);
+        if is_foreign {
+            head.skip_revisions(time);
+        }
         (head.own_revisions, head.was_written) = ([1, head.revision], true);
         let mut cursor = Cursor::new(Table::StagedKeys, &[]);
         while let Some((key, row)) = cursor.next(tables)? {
             let mut record = Record::decode(&key, &row)?;
             (head.count, head.bytes) = (head.count + 1, head.bytes + record.size(&key));
             // Both clusters have counted from 1, so a client may know another value under this revision.
-            if is_foreign && is_ambiguous(tables, &key, &record)? {
+            if is_foreign && old.has_used(record.meta.modified) {
                 record.meta.modified = head.revision;
                 tables.insert(Table::StagedKeys, &key, &record.encode(&key))?;
             }
@@ -123,10 +132,4 @@ fn has_same_keys(tables: &dyn Tables, id: i64) -> Result<bool> {
             (a, b) => return Ok(a.is_none() && b.is_none()),
         }
     }
-}
-
-fn is_ambiguous(tables: &dyn Tables, key: &[u8], staged: &Record) -> Result<bool> {
-    let current = Record::get(tables, Table::Keys, key)?.map(|record| record.meta);
-    Ok(current
-        .is_some_and(|meta| meta != staged.meta && (meta.created..=meta.modified).contains(&staged.meta.modified)))
 }

@@ -142,7 +142,7 @@ fn s1_repeated_import_renews_no_lease_after_a_client_has_written() {
 }
 
 #[test]
-fn d4_import_changes_only_the_revisions_that_this_cluster_has_made() {
+fn d4_import_changes_only_the_revisions_that_clients_may_know() {
     let import = |store: &mut Store, revisions: [u64; 3]| {
         let key = |modified: u64| KeyValue {
             key: [modified as u8].into(),
@@ -161,10 +161,22 @@ fn d4_import_changes_only_the_revisions_that_this_cluster_has_made() {
         store.all_at(0).unwrap().iter().map(|key| key.modified).collect::<Vec<_>>()
     };
     let mut store = Store::default();
+    let interrupted = Import { has_more: true, source_revision: 5, ..Import::default() };
+    store.apply(ChangeKind::Import(interrupted)).unwrap();
     assert_eq!(import(&mut store, [2, 5, 9]), [2, 5, 9]);
-    assert_eq!(import(&mut store, [2, 9, 11]), [2, 9, 11]);
+    assert_eq!(import(&mut store, [2, 9, 13]), [12, 12, 13]);
     let own = store.write(put("a", b"", 0)).unwrap().revision;
-    assert_eq!(import(&mut store, [9, own, 20]), [9, own + 1, 20]);
+    assert_eq!(import(&mut store, [9, own, 20]), [own + 1, own + 1, 20]);
+}
+
+#[test]
+fn d4_restore_in_a_new_cluster_gives_a_key_no_revision_of_either_cluster() {
+    let (mut lost, mut store) = (Store::default(), Store::default());
+    lost.write(put("a", b"saved", 0)).unwrap();
+    store.write(put("a", b"other", 0)).unwrap();
+    store.write(delete_all()).unwrap();
+    restore(&mut store, &pieces(&lost, Export::for_backup()), false);
+    assert!(store.all_at(0).unwrap()[0].modified > crate::database::EPOCHS_SKIPPED);
 }
 
 #[test]
