@@ -19156,10 +19156,10 @@ pub struct RestoreResponse {
     /// The services with a promoted role that the restore disables, since their data may have moved to other nodes after the backup.
     #[prost(string, repeated, tag = "10")]
     pub disabled_services: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// Number of leases that etcd's clients had before the restore, or in the backup if that is higher. Such clients may still run, and
-    /// the restore takes their locks away.
-    #[prost(uint64, tag = "11")]
-    pub etcd_lease_count: u64,
+    /// True if the restore replaces keys that etcd's clients may use: an agent has that listener, the cluster has had
+    /// such keys, or the backup has their leases. These clients may still run, and the restore takes their locks away.
+    #[prost(bool, tag = "11")]
+    pub has_etcd_clients: bool,
 }
 /// Generated client implementations.
 pub mod admin_service_client {

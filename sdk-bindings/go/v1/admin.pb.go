@@ -1231,9 +1231,9 @@ type RestoreResponse struct {
 	VoterPolicyDiffers bool `protobuf:"varint,9,opt,name=voter_policy_differs,json=voterPolicyDiffers,proto3" json:"voter_policy_differs,omitempty"`
 	// The services with a promoted role that the restore disables, since their data may have moved to other nodes after the backup.
 	DisabledServices []string `protobuf:"bytes,10,rep,name=disabled_services,json=disabledServices,proto3" json:"disabled_services,omitempty"`
-	// Number of leases that etcd's clients had before the restore, or in the backup if that is higher. Such clients may still run, and
-	// the restore takes their locks away.
-	EtcdLeaseCount uint64 `protobuf:"varint,11,opt,name=etcd_lease_count,json=etcdLeaseCount,proto3" json:"etcd_lease_count,omitempty"`
+	// True if the restore replaces keys that etcd's clients may use: an agent has that listener, the cluster has had
+	// such keys, or the backup has their leases. These clients may still run, and the restore takes their locks away.
+	HasEtcdClients bool `protobuf:"varint,11,opt,name=has_etcd_clients,json=hasEtcdClients,proto3" json:"has_etcd_clients,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1338,11 +1338,11 @@ func (x *RestoreResponse) GetDisabledServices() []string {
 	return nil
 }
 
-func (x *RestoreResponse) GetEtcdLeaseCount() uint64 {
+func (x *RestoreResponse) GetHasEtcdClients() bool {
 	if x != nil {
-		return x.EtcdLeaseCount
+		return x.HasEtcdClients
 	}
-	return 0
+	return false
 }
 
 var File_quorate_v1_admin_proto protoreflect.FileDescriptor
@@ -1448,7 +1448,7 @@ const file_quorate_v1_admin_proto_rawDesc = "" +
 	"\x14voter_policy_differs\x18\t \x01(\bR\x12voterPolicyDiffers\x12+\n" +
 	"\x11disabled_services\x18\n" +
 	" \x03(\tR\x10disabledServices\x12(\n" +
-	"\x10etcd_lease_count\x18\v \x01(\x04R\x0eetcdLeaseCount2\xc8\x04\n" +
+	"\x10has_etcd_clients\x18\v \x01(\bR\x0ehasEtcdClients2\xc8\x04\n" +
 	"\fAdminService\x12K\n" +
 	"\bGetAgent\x12\x1b.quorate.v1.GetAgentRequest\x1a\x1c.quorate.v1.GetAgentResponse\"\x04\xe8\xe0\x18\x03\x12W\n" +
 	"\fListSettings\x12\x1f.quorate.v1.ListSettingsRequest\x1a .quorate.v1.ListSettingsResponse\"\x04\xe8\xe0\x18\x03\x12Q\n" +

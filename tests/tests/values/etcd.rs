@@ -93,12 +93,12 @@ async fn d3_d4_restore_brings_the_keys_back_and_ends_watches() {
     assert_eq!(quorate_backup::verify(backup.as_slice()).unwrap().value_count, Some(1));
     etcd.put("/b", b"", 0).await.unwrap();
     let (mut watch, _) = etcd.watch("/", 0).await.unwrap();
-    assert_eq!(client.restore(&backup, None, false).await.unwrap().etcd_lease_count, 1);
+    assert!(client.restore(&backup, None, false).await.unwrap().has_etcd_clients);
     assert!(watch.next().await.unwrap().compact_revision > 4 && etcd.all().await == keys);
 
     let lost = etcd.put("/b", b"", 0).await.unwrap();
     wipe_and_restart_all(&mut cluster).await;
-    assert_eq!(client.restore(&backup, Some(&uid), false).await.unwrap().etcd_lease_count, 1);
+    assert!(client.restore(&backup, Some(&uid), false).await.unwrap().has_etcd_clients);
     assert!(etcd.all().await == keys && etcd.put("/b", b"", keys[0].lease).await.unwrap() > lost);
     assert_eq!(renew(&etcd, keys[0].lease).await, 0);
 }
@@ -473,12 +473,28 @@ async fn s1_cancelled_wait_leaves_the_queue_unless_a_retry_has_its_place() {
         early.abort();
     }
     wait_for_versions(&[1, 2]).await;
-    let late = lock(lease);
-    wait_for_versions(&[1, 3]).await;
-    late.abort();
-    wait_for_versions(&[1]).await;
     LockClient::new(etcd.channel.clone()).unlock(UnlockRequest { key }).await.unwrap();
     assert_eq!(tokio::time::timeout(MAX_WAIT, retry).await.unwrap().unwrap(), format!("/l/{lease:x}").as_bytes());
+}
+
+#[tokio::test]
+async fn s1_removed_waiter_does_not_return_to_the_queue() {
+    let (_cluster, etcd) = start(1).await;
+    let lock = |lease| {
+        let mut stub = LockClient::new(etcd.channel.clone());
+        tokio::spawn(async move { stub.lock(LockRequest { name: "/l".into(), lease }).await })
+    };
+    let holder = lock(0).await.unwrap().unwrap().into_inner().key;
+    let lease = etcd.grant(3600).await.unwrap();
+    let calls = [lock(lease), lock(lease)];
+    wait_until("both calls", async || etcd.all().await.iter().any(|key| key.version == 2)).await;
+    for key in [format!("/l/{lease:x}").into(), holder] {
+        LockClient::new(etcd.channel.clone()).unlock(UnlockRequest { key }).await.unwrap();
+    }
+    for call in calls {
+        tokio::time::timeout(MAX_WAIT, call).await.unwrap().unwrap().unwrap_err();
+    }
+    assert!(etcd.all().await.is_empty());
 }
 
 #[tokio::test]

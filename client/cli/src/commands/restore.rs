@@ -49,9 +49,9 @@ pub async fn run(mut app: App, args: RestoreArgs) -> Result<(), Failure> {
     for service in &response.disabled_services {
         app.out.warn("service_disabled", &text::disabled_warning(service));
     }
-    if response.etcd_lease_count > 0 {
-        let text = "etcd's clients have leases, and the restore takes back their locks and leader keys: stop those clients first, or \
-                    two of them may act as holders; the keys of a lease that has ended or changed go within its time to live";
+    if response.has_etcd_clients {
+        let text = "the restore takes back the locks and leader keys of etcd's clients: stop those clients first, or \
+                    two of them may act as holders; the keys of a lease that has ended or changed go after one time to live";
         app.out.warn("etcd_leases", text);
     }
     if !args.dry_run {

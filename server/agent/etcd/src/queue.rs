@@ -137,37 +137,21 @@ impl Server {
         }
         let sign = if lease < 0 { "-" } else { "" };
         let key = [name, format!("/{sign}{:x}", lease.unsigned_abs()).as_bytes()].concat();
-        let put = pb::PutRequest { key, value, lease, ..<_>::default() };
-        // The key was written, which `no leader` would deny (K4).
-        let truthful =
-            |error: Status| if error.message() == NO_LEADER { status(ApiError::OutcomeUnknown) } else { error };
-        loop {
-            // The task outlives a cancelled call, and then drops the place.
-            let entry = tokio::spawn(enter(call.clone(), name.to_vec(), put.clone()));
-            let (mut place, header, is_oldest) = entry.await.map_err(|_| status(ApiError::OutcomeUnknown))??;
-            let won = match &place.own {
-                Some(own) if !is_oldest => {
-                    place.slot = Some(call.caller.watch_slot().map_err(status)?);
-                    self.wait_for_turn(call, name, own).await.map_err(truthful)?
-                }
-                _ => Some(header),
-            };
-            match (won, place.own.take()) {
-                (None, Some(own)) if self.was_written_again(call, &own).await.map_err(truthful)? => {}
-                (won, own) => return Ok(won.zip(own)),
+        // The task outlives a cancelled call, and then drops the place.
+        let entry =
+            tokio::spawn(enter(call.clone(), name.to_vec(), pb::PutRequest { key, value, lease, ..<_>::default() }));
+        let (mut place, header, is_oldest) = entry.await.map_err(|_| status(ApiError::OutcomeUnknown))??;
+        let won = match &place.own {
+            Some(own) if !is_oldest => {
+                place.slot = Some(call.caller.watch_slot().map_err(status)?);
+                // The key was written, which `no leader` would deny (K4).
+                let truthful =
+                    |error: Status| if error.message() == NO_LEADER { status(ApiError::OutcomeUnknown) } else { error };
+                self.wait_for_turn(call, name, own).await.map_err(truthful)?
             }
-        }
-    }
-
-    /// Returns whether another call wrote a key before it was deleted. If that call was cancelled, it has removed the key of both.
-    async fn was_written_again(&self, call: &Call, own: &KeyValue) -> Result<bool, Status> {
-        let mut events = self.feed.reader(&self.context);
-        tokio::select! {
-            next = events.next_event(KeyRange::key(&own.key), own.mod_revision.unsigned_abs() + 1, |_| true) => {
-                Ok(next?.is_some_and(|event| event.r#type() == EventType::Put))
-            }
-            error = call.end() => Err(error),
-        }
+            _ => Some(header),
+        };
+        Ok(won.zip(place.own.take()))
     }
 
     async fn wait_for_turn(&self, call: &Call, name: &[u8], own: &KeyValue) -> Result<Option<Header>, Status> {

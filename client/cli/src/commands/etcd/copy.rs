@@ -35,7 +35,7 @@ const SPACE_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 /// Another copy may have replaced this one, or its last batch may be stored. A repetition would then delete new writes.
 const INTERRUPTED: &str =
-    "the copy was interrupted; repeat it with --replace only if `quorate status` calls it incomplete";
+    "the copy was interrupted; repeat it with --replace only if `quorate value count --etcd` calls it incomplete";
 const LEASES_END_WARNING: &str = "the copied leases cannot be renewed, since clients may have written to this cluster before: \
     their keys go after one time to live, unless the programs take new leases";
 

@@ -629,7 +629,7 @@ class RestoreResponse(_message.Message):
     VALUES_KEPT_FIELD_NUMBER: _builtins.int
     VOTER_POLICY_DIFFERS_FIELD_NUMBER: _builtins.int
     DISABLED_SERVICES_FIELD_NUMBER: _builtins.int
-    ETCD_LEASE_COUNT_FIELD_NUMBER: _builtins.int
+    HAS_ETCD_CLIENTS_FIELD_NUMBER: _builtins.int
     cluster_uid: _builtins.str
     """Unique identity of the cluster in the backup (a UUID)."""
     epoch: _builtins.int
@@ -644,9 +644,9 @@ class RestoreResponse(_message.Message):
     """True if the existing durable values stay as they are: the backup is of a release before 0.4.0, and has no values."""
     voter_policy_differs: _builtins.bool
     """True if the backup chooses voters differently than the cluster did before the restore. The cluster then changes its voters to match."""
-    etcd_lease_count: _builtins.int
-    """Number of leases that etcd's clients had before the restore, or in the backup if that is higher. Such clients may still run, and
-    the restore takes their locks away.
+    has_etcd_clients: _builtins.bool
+    """True if the restore replaces keys that etcd's clients may use: an agent has that listener, the cluster has had
+    such keys, or the backup has their leases. These clients may still run, and the restore takes their locks away.
     """
     @_builtins.property
     def header(self) -> _common_pb2.ResponseHeader:
@@ -673,11 +673,11 @@ class RestoreResponse(_message.Message):
         values_kept: _builtins.bool = ...,
         voter_policy_differs: _builtins.bool = ...,
         disabled_services: _abc.Iterable[_builtins.str] | None = ...,
-        etcd_lease_count: _builtins.int = ...,
+        has_etcd_clients: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header", "made_time", b"made_time"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_uid", b"cluster_uid", "disabled_services", b"disabled_services", "epoch", b"epoch", "etcd_lease_count", b"etcd_lease_count", "header", b"header", "made_time", b"made_time", "program_version", b"program_version", "record_count", b"record_count", "value_count", b"value_count", "values_kept", b"values_kept", "voter_policy_differs", b"voter_policy_differs"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_uid", b"cluster_uid", "disabled_services", b"disabled_services", "epoch", b"epoch", "has_etcd_clients", b"has_etcd_clients", "header", b"header", "made_time", b"made_time", "program_version", b"program_version", "record_count", b"record_count", "value_count", b"value_count", "values_kept", b"values_kept", "voter_policy_differs", b"voter_policy_differs"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -20,7 +20,7 @@ use quorate_core::{
     values::check_piece,
 };
 use quorate_proto::{
-    store::v1::{StagedValues, change::Kind, etcd_request},
+    store::v1::{StagedValues, change::Kind},
     v1::{RestoreRequest, RestoreResponse},
 };
 use quorate_values::Store;
@@ -28,12 +28,10 @@ use tokio::time::{sleep, timeout};
 use tonic::{Status, Streaming};
 use uuid::Uuid;
 
-use crate::shared::{context::Caller, deadline::with_deadline, error::ApiError, map};
+use crate::shared::{context::Caller, error::ApiError, map};
 
 /// How long the next message of a restore may take.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
-/// Time for which an agent without a copy waits for the leader's count of leases. A dry run needs no quorum.
-const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pieces between two checks of the disks. Every voter must apply the pieces before it can apply the entry that discards them.
 const PIECES_PER_SPACE_CHECK: u64 = 4;
 /// Bytes of values that a dry run accepts on any disk, since a restore stages them before its first check.
@@ -122,9 +120,8 @@ impl Restore {
         let summary = self.decoder.finish().map_err(bad_backup)?;
         let values = summary.value_count;
         let voter_policy_differs = policy != rules.policy;
-        with_deadline(STATUS_TIMEOUT, caller.read_keys_locally::<()>(etcd_request::Kind::Status(true))).await;
-        let etcd_lease_count =
-            if values.is_some() { caller.etcd_status().leases.max(summary.etcd_lease_count) } else { 0 };
+        let has_etcd_clients =
+            values.is_some() && (summary.etcd_lease_count > 0 || caller.may_have_etcd_clients().await?);
         if self.dry_run {
             check_space(caller, bytes).await?;
         } else {
@@ -166,7 +163,7 @@ impl Restore {
             values_kept: values.is_none(),
             voter_policy_differs,
             disabled_services,
-            etcd_lease_count,
+            has_etcd_clients,
         })
     }
 

@@ -8,7 +8,7 @@ use quorate_core::{
     Outcome,
     database::delay_before_skip,
     quorum::{NotRefounded, QuorumStatus},
-    types::{ClusterUid, Features, NodeId},
+    types::{ClusterUid, NodeId},
 };
 use quorate_proto::v1::{ForceNewClusterRequest, ForceNewClusterResponse};
 use quorate_values::Store;
@@ -28,7 +28,7 @@ const OUTDATED_COPY: &str = "this node has lost its vote, and its copy ends ther
 /// The consequence at a node that applies newer access rules than its copy has.
 const OUTDATED_RULES: &str = "the access rules go back to those of this copy: the cluster may be open to everybody, and revoked keys may work again; check them with `quorate access rules`";
 
-/// The consequence in a cluster with keys of etcd's clients.
+/// The consequence in a cluster with clients of etcd's protocol.
 const ETCD_LEASES: &str =
     "etcd's clients can lose locks and leader keys, and cannot renew their leases: stop them first";
 
@@ -90,8 +90,7 @@ pub async fn force(caller: &Caller, request: ForceNewClusterRequest) -> Result<F
         return Err(ApiError::ForcePending);
     }
     let mut consequences = consequences(&lost_voters, database.uses_proofs(), caller.info.level > 0);
-    let has_keys = caller.handle.inspect(|node| node.features_used().contains(Features::ETCD_KEYS)).await?;
-    consequences.extend(has_keys.then(|| ETCD_LEASES.into()));
+    consequences.extend(caller.may_have_etcd_clients().await?.then(|| ETCD_LEASES.into()));
     consequences.extend(loses_rules.then(|| OUTDATED_RULES.into()));
     if is_outdated {
         consequences.insert(0, OUTDATED_COPY.into());

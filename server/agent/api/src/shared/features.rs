@@ -17,6 +17,15 @@ impl Caller {
         Features(self.features.load(Ordering::Relaxed)).contains(features)
     }
 
+    /// Returns whether the cluster has had keys of etcd's clients, or a known node has a listener for them.
+    ///
+    /// # Errors
+    /// [`ApiError::Stopping`].
+    pub async fn may_have_etcd_clients(&self) -> Result<bool, ApiError> {
+        let has_keys = self.handle.inspect(|node| node.features_used().contains(Features::ETCD_KEYS)).await?;
+        Ok(has_keys || self.handle.nodes().await?.iter().any(|node| !node.profile.etcd_url.is_empty()))
+    }
+
     /// Starts the history of values. Unless required, it starts only when all voters are members and no known node
     /// lacks the feature: an absent node with an earlier release could not return.
     ///

@@ -75,7 +75,7 @@ impl Machine {
                 tables.insert(Table::StagedKeys, &key, &record.encode(&key))?;
             }
         }
-        end_changed_leases(tables, is_foreign)?;
+        end_changed_leases(tables)?;
         tables.rename(Table::StagedKeys, Table::Keys)?;
         tables.rename(Table::StagedKeyLeases, Table::KeyLeases)?;
         [Table::KeyChanges, Table::KeyVersions].into_iter().try_for_each(|table| tables.clear(table))?;
@@ -108,13 +108,12 @@ impl Machine {
 
 /// Lets a client renew a staged lease only if that lease still exists with the same keys. The client would otherwise go on, while it has
 /// lost a lock or holds one that it has released (S1).
-fn end_changed_leases(tables: &mut dyn TablesMut, is_foreign: bool) -> Result<()> {
+fn end_changed_leases(tables: &mut dyn TablesMut) -> Result<()> {
     let mut staged = alloc::vec::Vec::new();
     leases::for_each_in(tables, Table::StagedKeyLeases, |id, lease| staged.push((id, lease)))?;
     for (id, lease) in staged {
         let lease = match Lease::get(tables, id, LeaseUser::Any)? {
             Some(current) if has_same_keys(tables, id)? => Lease { index: 0, ..current },
-            None if !is_foreign => Lease { seconds: 0, ..lease },
             // The client may still rely on the keys, so they stay for one time to live.
             _ => Lease { is_renewable: false, ..lease },
         };

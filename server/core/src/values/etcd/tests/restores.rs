@@ -80,7 +80,9 @@ fn s1_restore_does_not_revive_a_lease_that_has_ended() {
     store.pass(2250);
     restore(&mut store, &backup, true);
     assert!(!lease_is_alive(&mut store, 5, true));
-    store.pass(0);
+    store.pass(1000);
+    assert_eq!(store.names(), ["a", "b"], "a restore brings back all keys of the backup");
+    store.pass(1250);
     assert_eq!(store.names(), ["a"]);
 }
 
