@@ -362,15 +362,13 @@ mod as_root {
         show_memory_limit(&mut plan.specs()[0], 64 << 20);
         let cluster = plan.start_with_quorum().await;
         let etcd = Etcd::at(cluster.agent("n1"));
-        let mut calls = etcd.begin_calls("/etcdserverpb.KV/Put", 1000).await;
-        let refusal = loop {
-            assert!(calls.len() < 1100, "no call is refused");
-            match etcd.put("/a", b"", 0).await {
-                Ok(_) => calls.extend(etcd.begin_calls("/etcdserverpb.KV/Put", 1).await),
-                Err(refusal) => break refusal,
-            }
-        };
-        assert!(calls.len() >= 1024 && refusal.message() == "etcdserver: too many requests", "{refusal}");
+        let mut calls = etcd.begin_calls("/etcdserverpb.KV/Put", 1023).await;
+        etcd.put("/a", b"", 0).await.unwrap();
+        calls.extend(etcd.begin_calls("/etcdserverpb.KV/Put", 2).await);
+        // The refusal of one call shows that the others have all 1,024 places.
+        let (_refused, _, _calls) =
+            tokio::time::timeout(MAX_WAIT, futures_util::future::select_all(calls)).await.unwrap();
+        assert_eq!(etcd.put("/a", b"", 0).await.unwrap_err().message(), "etcdserver: too many requests");
     }
 
     #[tokio::test]
