@@ -537,6 +537,9 @@ async fn copy_keeps_revisions_and_leases_and_replaces_only_when_asked() {
         "150 keys and 2 leases of revision 152 can be copied; nothing was changed\n"
     );
     assert_eq!(copy(&["--prefix=/1/"]).await.stdout, "75 keys and 1 lease of revision 152 copied\n");
+    let later = last + 100_000;
+    let (mut resumed, _) = target.watch("/", later).await.unwrap();
+    assert!(resumed.next().await.unwrap().compact_revision > later, "a reader has stayed at the old etcd");
     copy(&[]).await.assert_exit(5, "use --replace");
     copy(&["--replace"]).await.assert_exit(2, "add --yes");
     let unreachable = ["value", "copy-etcd", "--replace", "--yes", "--from", cluster.agent("n1").api()];

@@ -29,6 +29,8 @@ const MAX_LEASES: usize = 100_000;
 const BATCH_BYTES: usize = 256 * 1024;
 /// The keys of a shorter lease are stored last, so that its time starts as late as possible.
 const SHORT_LEASE_SECONDS: u64 = 900;
+/// Revisions that etcd may still make after the copy, for example as leases expire. A watch that has seen one must end as compacted.
+const REVISION_MARGIN: u64 = 1_000_000_000;
 /// Time for which a batch waits for space. Agents need seconds to free the space of replaced keys.
 const SPACE_TIMEOUT: Duration = Duration::from_secs(30);
 const SPACE_RETRY_INTERVAL: Duration = Duration::from_millis(500);
@@ -142,7 +144,7 @@ async fn store(app: &App, snapshot: Snapshot, replace: bool) -> Result<ImportEtc
     let mut batch = ImportEtcdKeysRequest {
         replace,
         source_cluster_id,
-        source_revision: summary.source_revision,
+        source_revision: summary.source_revision + REVISION_MARGIN,
         ..<_>::default()
     };
     let (mut progress, mut bytes) = (Progress::new(app, "stored", summary.key_count as i64), 0);
