@@ -18,15 +18,15 @@ use tonic::{Code, Response, Status};
 use crate::attempt::{Attempt, CallStream};
 use crate::error::stream_ended;
 
-/// Maximum size of a request on a stream, in bytes. A larger request gains nothing, and both ends would keep a buffer
-/// of its size.
-const MAX_REQUEST_BYTES: usize = 16 * 1024;
+/// Maximum size of a message on a stream that stays open, in bytes. A larger one gains nothing, and both ends would keep a
+/// buffer of its size.
+const MAX_MESSAGE_BYTES: usize = 16 * 1024;
 
 impl Attempt {
     fn may_stream(&self, message: &impl Message) -> bool {
         self.at.is_none()
             && !self.streams.are_unknown.load(Ordering::Relaxed)
-            && message.encoded_len() <= MAX_REQUEST_BYTES
+            && message.encoded_len() <= MAX_MESSAGE_BYTES
     }
 
     async fn exchange(&self, call: Call) -> Result<Option<Answer>, Status> {
@@ -41,7 +41,9 @@ impl Attempt {
             None => Box::pin(self.open(request)).await?,
         };
         let response = stream.responses.message().await?.ok_or_else(stream_ended)?;
-        self.streams.put_back(stream);
+        if response.encoded_len() <= MAX_MESSAGE_BYTES {
+            self.streams.put_back(stream);
+        }
         Ok(response.call)
     }
 
@@ -66,6 +68,8 @@ macro_rules! streamed {
                     match self.exchange(Call::$method(request())).await {
                         Ok(Some(Answer::$method(response))) => return Ok(Response::new(response)),
                         Ok(_) => return Err(Status::internal("the agent sent the response of another method")),
+                        // An agent before 0.4.0 refuses a read on a stream.
+                        Err(status) if status.code() == Code::InvalidArgument && stringify!($method) == "GetValue" => {}
                         Err(status) if status.code() != Code::Unimplemented => return Err(status),
                         Err(_) => self.streams.are_unknown.store(true, Ordering::Relaxed),
                     }
@@ -83,6 +87,7 @@ streamed! {
     names.unbind_name: UnbindName(UnbindNameRequest) -> UnbindNameResponse;
     barriers.enter_barrier: EnterBarrier(EnterBarrierRequest) -> EnterBarrierResponse;
     barriers.leave_barrier: LeaveBarrier(LeaveBarrierRequest) -> LeaveBarrierResponse;
+    values.get_value: GetValue(GetValueRequest) -> GetValueResponse;
     values.put_value: PutValue(PutValueRequest, request_age) -> PutValueResponse;
     values.delete_value: DeleteValue(DeleteValueRequest, request_age) -> DeleteValueResponse;
     values.change_values: ChangeValues(ChangeValuesRequest, request_age) -> ChangeValuesResponse;

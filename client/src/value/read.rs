@@ -22,7 +22,7 @@ impl Client {
     pub async fn value_with(&self, path: &str, options: ReadOptions) -> Result<v1::GetValueResponse, Error> {
         let (path, consistency, revision) = (path.to_owned(), options.consistency(), options.revision);
         let message = v1::GetValueRequest { path, consistency, revision, require_quorum: false };
-        let response = self.unary(message, |a, r| async move { a.values().get_value(r).await }).await?;
+        let response = self.unary_with(|a| a.get_value(&message)).await?;
         options.check_revision(response.header.as_ref()).map(|()| response)
     }
 

@@ -1842,6 +1842,9 @@ impl ::prost::Name for BackupValues {
 /// A request from another node to the leader.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LeaderRequest {
+    /// The sender's term in the log when it sent the request. It saves the leader a round of messages for a read.
+    #[prost(message, optional, tag = "22")]
+    pub sender: ::core::option::Option<VoterTerm>,
     /// The request.
     #[prost(oneof = "leader_request::Kind", tags = "1, 2, 3, 4, 5, 20, 21")]
     pub kind: ::core::option::Option<leader_request::Kind>,
@@ -1882,6 +1885,26 @@ impl ::prost::Name for LeaderRequest {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.store.v1.LeaderRequest".into()
+    }
+}
+/// The highest term that a node knows.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct VoterTerm {
+    /// Id of the node: 16 bytes.
+    #[prost(bytes = "vec", tag = "1")]
+    pub node_id: ::prost::alloc::vec::Vec<u8>,
+    /// The term.
+    #[prost(uint64, tag = "2")]
+    pub term: u64,
+}
+impl ::prost::Name for VoterTerm {
+    const NAME: &'static str = "VoterTerm";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.VoterTerm".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.VoterTerm".into()
     }
 }
 /// Asks a member about its program, or to restart.

@@ -106,7 +106,8 @@ pub struct Cause {
     /// Name of the affected node.
     #[prost(string, tag = "2")]
     pub node_name: ::prost::alloc::string::String,
-    /// Observations behind the cause: which node saw what, and over which channel.
+    /// Observations behind the cause: which node saw what, and over which channel. Only the first 256 causes of a view have
+    /// them.
     #[prost(message, repeated, tag = "3")]
     pub observations: ::prost::alloc::vec::Vec<Observation>,
     /// Human-readable description of the cause, in one sentence.
@@ -8643,7 +8644,7 @@ pub struct ControlServiceResponse {
     #[prost(uint64, tag = "2")]
     pub revision: u64,
 }
-/// Status of recovery.
+/// Status of recovery. Above 3 MiB, later reasons are "...", and later obstacles, waits and problems are left out.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Recovery {
     /// Epoch in which the recovery runs.
@@ -16703,7 +16704,10 @@ pub struct StreamCallsRequest {
     #[prost(bool, tag = "15")]
     pub require_quorum: bool,
     /// The method and its request.
-    #[prost(oneof = "stream_calls_request::Call", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    #[prost(
+        oneof = "stream_calls_request::Call",
+        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11"
+    )]
     pub call: ::core::option::Option<stream_calls_request::Call>,
 }
 /// Nested message and enum types in `StreamCallsRequest`.
@@ -16738,13 +16742,19 @@ pub mod stream_calls_request {
         /// ValueService.ChangeValues.
         #[prost(message, tag = "10")]
         ChangeValues(super::ChangeValuesRequest),
+        /// ValueService.GetValue. Agents before 0.4.0 answer BAD_REQUEST.
+        #[prost(message, tag = "11")]
+        GetValue(super::GetValueRequest),
     }
 }
 /// The response to one call.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StreamCallsResponse {
     /// The response of the method, in the field with the same name as that of the request.
-    #[prost(oneof = "stream_calls_response::Call", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    #[prost(
+        oneof = "stream_calls_response::Call",
+        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11"
+    )]
     pub call: ::core::option::Option<stream_calls_response::Call>,
 }
 /// Nested message and enum types in `StreamCallsResponse`.
@@ -16779,6 +16789,9 @@ pub mod stream_calls_response {
         /// ValueService.ChangeValues.
         #[prost(message, tag = "10")]
         ChangeValues(super::ChangeValuesResponse),
+        /// ValueService.GetValue.
+        #[prost(message, tag = "11")]
+        GetValue(super::GetValueResponse),
     }
 }
 /// Generated client implementations.

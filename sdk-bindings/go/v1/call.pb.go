@@ -44,6 +44,7 @@ type StreamCallsRequest struct {
 	//	*StreamCallsRequest_PutValue
 	//	*StreamCallsRequest_DeleteValue
 	//	*StreamCallsRequest_ChangeValues
+	//	*StreamCallsRequest_GetValue
 	Call isStreamCallsRequest_Call `protobuf_oneof:"call"`
 	// True to execute this call as with the metadata `quorate-require-quorum: true`.
 	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
@@ -176,6 +177,15 @@ func (x *StreamCallsRequest) GetChangeValues() *ChangeValuesRequest {
 	return nil
 }
 
+func (x *StreamCallsRequest) GetGetValue() *GetValueRequest {
+	if x != nil {
+		if x, ok := x.Call.(*StreamCallsRequest_GetValue); ok {
+			return x.GetValue
+		}
+	}
+	return nil
+}
+
 func (x *StreamCallsRequest) GetRequireQuorum() bool {
 	if x != nil {
 		return x.RequireQuorum
@@ -232,6 +242,11 @@ type StreamCallsRequest_ChangeValues struct {
 	ChangeValues *ChangeValuesRequest `protobuf:"bytes,10,opt,name=change_values,json=changeValues,proto3,oneof"`
 }
 
+type StreamCallsRequest_GetValue struct {
+	// ValueService.GetValue. Agents before 0.4.0 answer BAD_REQUEST.
+	GetValue *GetValueRequest `protobuf:"bytes,11,opt,name=get_value,json=getValue,proto3,oneof"`
+}
+
 func (*StreamCallsRequest_AcquireLock) isStreamCallsRequest_Call() {}
 
 func (*StreamCallsRequest_ReleaseLock) isStreamCallsRequest_Call() {}
@@ -250,6 +265,8 @@ func (*StreamCallsRequest_DeleteValue) isStreamCallsRequest_Call() {}
 
 func (*StreamCallsRequest_ChangeValues) isStreamCallsRequest_Call() {}
 
+func (*StreamCallsRequest_GetValue) isStreamCallsRequest_Call() {}
+
 // The response to one call.
 type StreamCallsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -266,6 +283,7 @@ type StreamCallsResponse struct {
 	//	*StreamCallsResponse_PutValue
 	//	*StreamCallsResponse_DeleteValue
 	//	*StreamCallsResponse_ChangeValues
+	//	*StreamCallsResponse_GetValue
 	Call          isStreamCallsResponse_Call `protobuf_oneof:"call"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -389,6 +407,15 @@ func (x *StreamCallsResponse) GetChangeValues() *ChangeValuesResponse {
 	return nil
 }
 
+func (x *StreamCallsResponse) GetGetValue() *GetValueResponse {
+	if x != nil {
+		if x, ok := x.Call.(*StreamCallsResponse_GetValue); ok {
+			return x.GetValue
+		}
+	}
+	return nil
+}
+
 type isStreamCallsResponse_Call interface {
 	isStreamCallsResponse_Call()
 }
@@ -438,6 +465,11 @@ type StreamCallsResponse_ChangeValues struct {
 	ChangeValues *ChangeValuesResponse `protobuf:"bytes,10,opt,name=change_values,json=changeValues,proto3,oneof"`
 }
 
+type StreamCallsResponse_GetValue struct {
+	// ValueService.GetValue.
+	GetValue *GetValueResponse `protobuf:"bytes,11,opt,name=get_value,json=getValue,proto3,oneof"`
+}
+
 func (*StreamCallsResponse_AcquireLock) isStreamCallsResponse_Call() {}
 
 func (*StreamCallsResponse_ReleaseLock) isStreamCallsResponse_Call() {}
@@ -456,12 +488,14 @@ func (*StreamCallsResponse_DeleteValue) isStreamCallsResponse_Call() {}
 
 func (*StreamCallsResponse_ChangeValues) isStreamCallsResponse_Call() {}
 
+func (*StreamCallsResponse_GetValue) isStreamCallsResponse_Call() {}
+
 var File_quorate_v1_call_proto protoreflect.FileDescriptor
 
 const file_quorate_v1_call_proto_rawDesc = "" +
 	"\n" +
 	"\x15quorate/v1/call.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x18quorate/v1/barrier.proto\x1a\x15quorate/v1/lock.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\x1a\x16quorate/v1/value.proto\"\xd9\x05\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x18quorate/v1/barrier.proto\x1a\x15quorate/v1/lock.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\x1a\x16quorate/v1/value.proto\"\x95\x06\n" +
 	"\x12StreamCallsRequest\x123\n" +
 	"\atimeout\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12C\n" +
 	"\facquire_lock\x18\x02 \x01(\v2\x1e.quorate.v1.AcquireLockRequestH\x00R\vacquireLock\x12C\n" +
@@ -474,9 +508,10 @@ const file_quorate_v1_call_proto_rawDesc = "" +
 	"\tput_value\x18\b \x01(\v2\x1b.quorate.v1.PutValueRequestH\x00R\bputValue\x12C\n" +
 	"\fdelete_value\x18\t \x01(\v2\x1e.quorate.v1.DeleteValueRequestH\x00R\vdeleteValue\x12F\n" +
 	"\rchange_values\x18\n" +
-	" \x01(\v2\x1f.quorate.v1.ChangeValuesRequestH\x00R\fchangeValues\x12%\n" +
+	" \x01(\v2\x1f.quorate.v1.ChangeValuesRequestH\x00R\fchangeValues\x12:\n" +
+	"\tget_value\x18\v \x01(\v2\x1b.quorate.v1.GetValueRequestH\x00R\bgetValue\x12%\n" +
 	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorumB\x06\n" +
-	"\x04call\"\x87\x05\n" +
+	"\x04call\"\xc4\x05\n" +
 	"\x13StreamCallsResponse\x12D\n" +
 	"\facquire_lock\x18\x02 \x01(\v2\x1f.quorate.v1.AcquireLockResponseH\x00R\vacquireLock\x12D\n" +
 	"\frelease_lock\x18\x03 \x01(\v2\x1f.quorate.v1.ReleaseLockResponseH\x00R\vreleaseLock\x12;\n" +
@@ -488,7 +523,8 @@ const file_quorate_v1_call_proto_rawDesc = "" +
 	"\tput_value\x18\b \x01(\v2\x1c.quorate.v1.PutValueResponseH\x00R\bputValue\x12D\n" +
 	"\fdelete_value\x18\t \x01(\v2\x1f.quorate.v1.DeleteValueResponseH\x00R\vdeleteValue\x12G\n" +
 	"\rchange_values\x18\n" +
-	" \x01(\v2 .quorate.v1.ChangeValuesResponseH\x00R\fchangeValuesB\x06\n" +
+	" \x01(\v2 .quorate.v1.ChangeValuesResponseH\x00R\fchangeValues\x12;\n" +
+	"\tget_value\x18\v \x01(\v2\x1c.quorate.v1.GetValueResponseH\x00R\bgetValueB\x06\n" +
 	"\x04call2g\n" +
 	"\vCallService\x12X\n" +
 	"\vStreamCalls\x12\x1e.quorate.v1.StreamCallsRequest\x1a\x1f.quorate.v1.StreamCallsResponse\"\x04\xe8\xe0\x18\x02(\x010\x01B|\n" +
@@ -522,15 +558,17 @@ var file_quorate_v1_call_proto_goTypes = []any{
 	(*PutValueRequest)(nil),      // 9: quorate.v1.PutValueRequest
 	(*DeleteValueRequest)(nil),   // 10: quorate.v1.DeleteValueRequest
 	(*ChangeValuesRequest)(nil),  // 11: quorate.v1.ChangeValuesRequest
-	(*AcquireLockResponse)(nil),  // 12: quorate.v1.AcquireLockResponse
-	(*ReleaseLockResponse)(nil),  // 13: quorate.v1.ReleaseLockResponse
-	(*BindNameResponse)(nil),     // 14: quorate.v1.BindNameResponse
-	(*UnbindNameResponse)(nil),   // 15: quorate.v1.UnbindNameResponse
-	(*EnterBarrierResponse)(nil), // 16: quorate.v1.EnterBarrierResponse
-	(*LeaveBarrierResponse)(nil), // 17: quorate.v1.LeaveBarrierResponse
-	(*PutValueResponse)(nil),     // 18: quorate.v1.PutValueResponse
-	(*DeleteValueResponse)(nil),  // 19: quorate.v1.DeleteValueResponse
-	(*ChangeValuesResponse)(nil), // 20: quorate.v1.ChangeValuesResponse
+	(*GetValueRequest)(nil),      // 12: quorate.v1.GetValueRequest
+	(*AcquireLockResponse)(nil),  // 13: quorate.v1.AcquireLockResponse
+	(*ReleaseLockResponse)(nil),  // 14: quorate.v1.ReleaseLockResponse
+	(*BindNameResponse)(nil),     // 15: quorate.v1.BindNameResponse
+	(*UnbindNameResponse)(nil),   // 16: quorate.v1.UnbindNameResponse
+	(*EnterBarrierResponse)(nil), // 17: quorate.v1.EnterBarrierResponse
+	(*LeaveBarrierResponse)(nil), // 18: quorate.v1.LeaveBarrierResponse
+	(*PutValueResponse)(nil),     // 19: quorate.v1.PutValueResponse
+	(*DeleteValueResponse)(nil),  // 20: quorate.v1.DeleteValueResponse
+	(*ChangeValuesResponse)(nil), // 21: quorate.v1.ChangeValuesResponse
+	(*GetValueResponse)(nil),     // 22: quorate.v1.GetValueResponse
 }
 var file_quorate_v1_call_proto_depIdxs = []int32{
 	2,  // 0: quorate.v1.StreamCallsRequest.timeout:type_name -> google.protobuf.Duration
@@ -543,22 +581,24 @@ var file_quorate_v1_call_proto_depIdxs = []int32{
 	9,  // 7: quorate.v1.StreamCallsRequest.put_value:type_name -> quorate.v1.PutValueRequest
 	10, // 8: quorate.v1.StreamCallsRequest.delete_value:type_name -> quorate.v1.DeleteValueRequest
 	11, // 9: quorate.v1.StreamCallsRequest.change_values:type_name -> quorate.v1.ChangeValuesRequest
-	12, // 10: quorate.v1.StreamCallsResponse.acquire_lock:type_name -> quorate.v1.AcquireLockResponse
-	13, // 11: quorate.v1.StreamCallsResponse.release_lock:type_name -> quorate.v1.ReleaseLockResponse
-	14, // 12: quorate.v1.StreamCallsResponse.bind_name:type_name -> quorate.v1.BindNameResponse
-	15, // 13: quorate.v1.StreamCallsResponse.unbind_name:type_name -> quorate.v1.UnbindNameResponse
-	16, // 14: quorate.v1.StreamCallsResponse.enter_barrier:type_name -> quorate.v1.EnterBarrierResponse
-	17, // 15: quorate.v1.StreamCallsResponse.leave_barrier:type_name -> quorate.v1.LeaveBarrierResponse
-	18, // 16: quorate.v1.StreamCallsResponse.put_value:type_name -> quorate.v1.PutValueResponse
-	19, // 17: quorate.v1.StreamCallsResponse.delete_value:type_name -> quorate.v1.DeleteValueResponse
-	20, // 18: quorate.v1.StreamCallsResponse.change_values:type_name -> quorate.v1.ChangeValuesResponse
-	0,  // 19: quorate.v1.CallService.StreamCalls:input_type -> quorate.v1.StreamCallsRequest
-	1,  // 20: quorate.v1.CallService.StreamCalls:output_type -> quorate.v1.StreamCallsResponse
-	20, // [20:21] is the sub-list for method output_type
-	19, // [19:20] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	12, // 10: quorate.v1.StreamCallsRequest.get_value:type_name -> quorate.v1.GetValueRequest
+	13, // 11: quorate.v1.StreamCallsResponse.acquire_lock:type_name -> quorate.v1.AcquireLockResponse
+	14, // 12: quorate.v1.StreamCallsResponse.release_lock:type_name -> quorate.v1.ReleaseLockResponse
+	15, // 13: quorate.v1.StreamCallsResponse.bind_name:type_name -> quorate.v1.BindNameResponse
+	16, // 14: quorate.v1.StreamCallsResponse.unbind_name:type_name -> quorate.v1.UnbindNameResponse
+	17, // 15: quorate.v1.StreamCallsResponse.enter_barrier:type_name -> quorate.v1.EnterBarrierResponse
+	18, // 16: quorate.v1.StreamCallsResponse.leave_barrier:type_name -> quorate.v1.LeaveBarrierResponse
+	19, // 17: quorate.v1.StreamCallsResponse.put_value:type_name -> quorate.v1.PutValueResponse
+	20, // 18: quorate.v1.StreamCallsResponse.delete_value:type_name -> quorate.v1.DeleteValueResponse
+	21, // 19: quorate.v1.StreamCallsResponse.change_values:type_name -> quorate.v1.ChangeValuesResponse
+	22, // 20: quorate.v1.StreamCallsResponse.get_value:type_name -> quorate.v1.GetValueResponse
+	0,  // 21: quorate.v1.CallService.StreamCalls:input_type -> quorate.v1.StreamCallsRequest
+	1,  // 22: quorate.v1.CallService.StreamCalls:output_type -> quorate.v1.StreamCallsResponse
+	22, // [22:23] is the sub-list for method output_type
+	21, // [21:22] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_call_proto_init() }
@@ -581,6 +621,7 @@ func file_quorate_v1_call_proto_init() {
 		(*StreamCallsRequest_PutValue)(nil),
 		(*StreamCallsRequest_DeleteValue)(nil),
 		(*StreamCallsRequest_ChangeValues)(nil),
+		(*StreamCallsRequest_GetValue)(nil),
 	}
 	file_quorate_v1_call_proto_msgTypes[1].OneofWrappers = []any{
 		(*StreamCallsResponse_AcquireLock)(nil),
@@ -592,6 +633,7 @@ func file_quorate_v1_call_proto_init() {
 		(*StreamCallsResponse_PutValue)(nil),
 		(*StreamCallsResponse_DeleteValue)(nil),
 		(*StreamCallsResponse_ChangeValues)(nil),
+		(*StreamCallsResponse_GetValue)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

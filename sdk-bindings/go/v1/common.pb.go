@@ -752,7 +752,8 @@ type Cause struct {
 	Kind CauseKind `protobuf:"varint,1,opt,name=kind,proto3,enum=quorate.v1.CauseKind" json:"kind,omitempty"`
 	// Name of the affected node.
 	NodeName string `protobuf:"bytes,2,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
-	// Observations behind the cause: which node saw what, and over which channel.
+	// Observations behind the cause: which node saw what, and over which channel. Only the first 256 causes of a view have
+	// them.
 	Observations []*Observation `protobuf:"bytes,3,rep,name=observations,proto3" json:"observations,omitempty"`
 	// Human-readable description of the cause, in one sentence.
 	Text          string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`

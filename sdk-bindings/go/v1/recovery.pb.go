@@ -3681,7 +3681,7 @@ func (x *ControlServiceResponse) GetRevision() uint64 {
 	return 0
 }
 
-// Status of recovery.
+// Status of recovery. Above 3 MiB, later reasons are "...", and later obstacles, waits and problems are left out.
 type Recovery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Epoch in which the recovery runs.

@@ -38,7 +38,7 @@ mod warn;
 pub use redb::StorageBackend;
 
 pub use bulk::{Bulk, BulkPieces, IncomingBulk};
-pub use consensus::{Consensus, WeakConsensus};
+pub use consensus::{Consensus, VoterTerm, WeakConsensus};
 pub use error::{Error, OpenError, ProposeError};
 pub use event::{Event, State};
 pub use ids::{ClusterUid, NodeId, Voter};

@@ -93,3 +93,18 @@ async fn c4_agent_with_new_disk_refuses_watches_and_local_reads() {
         assert_eq!(refusal.unwrap_err().code(), tonic::Code::Unavailable);
     }
 }
+
+/// While writes follow each other closely, a follower learns of each commit late.
+#[tokio::test]
+async fn latest_reads_at_a_follower_show_the_last_write() {
+    let cluster = Plan::new(3).flags(&LONG_TIMEOUTS).form_quorate().await;
+    let leader = cluster.primary().await;
+    let (writer, reader) = (cluster.agent(&leader).client(), cluster.agent(cluster.others(&leader)[0]).client());
+    put_all(writer, (0..100).map(|index| format!("a/{index:02}")), b"").await;
+    for round in 0..100 {
+        writer.put_value("a/99", []).await.unwrap();
+        writer.put_value("a/99", [round]).await.unwrap();
+        let (list, value) = tokio::join!(reader.values("a/"), reader.value("a/99"));
+        assert_eq!([&list.unwrap().values[99].value, &value.unwrap().unwrap().value], [&[round]; 2]);
+    }
+}

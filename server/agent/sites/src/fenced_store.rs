@@ -85,7 +85,11 @@ impl FencedStore {
     async fn change(&self, edits: Vec<Change>) -> io::Result<()> {
         while let Some(epoch) = self.leadership.grant().await {
             let change = ValuesChange { edits: edits.clone(), fence: Some(epoch), ..ValuesChange::default() };
-            match self.values.serve(ValuesRequest::Change(requests::Change { change, held: Vec::new() }), None).await {
+            match self
+                .values
+                .serve(ValuesRequest::Change(requests::Change { change, held: Vec::new() }), None, None)
+                .await
+            {
                 Ok(Response::Values(ValuesResponse::Change(outcome))) => match outcome {
                     Outcome::Done { .. } => return Ok(()),
                     // The cluster database has the next grant, which may be this agent's.

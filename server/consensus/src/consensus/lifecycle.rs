@@ -192,7 +192,8 @@ impl<M: Machine> Inner<M> {
         self.replica.restore(era, &meta, &state)?;
         let me = Peer::from(self.me.id);
         let (rpc, options, bulk) = (self.rpc.clone(), self.options.clone(), self.bulk.clone());
-        let links = LinkFactory { me, cluster, rpc, options, bulk: bulk.clone() };
+        let links = LinkFactory { me, cluster, rpc, options, bulk: bulk.clone(), announced_commit: <_>::default() };
+        let announced_commit = links.announced_commit.clone();
         let applier =
             Applier { replica: self.replica.clone(), era, writer: writer.clone(), cluster, bulk: bulk.clone() };
         let raft = Raft::new(me, self.config.clone(), links, LogStore(writer.clone()), applier).await;
@@ -221,6 +222,8 @@ impl<M: Machine> Inner<M> {
             inbox,
             batcher,
             unknown_outcome_index: 0.into(),
+            announced_commit,
+            probes: <_>::default(),
             writer,
             observer,
             _tasks,

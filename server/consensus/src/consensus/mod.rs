@@ -3,7 +3,8 @@
 //! ```text
 //!   lifecycle.rs    found, join, forget, refound: the cluster of this node, if any
 //!   running.rs      the Raft instance and its tasks
-//!   propose.rs      proposals and linearizable reads
+//!   propose.rs      proposals
+//!   read.rs         linearizable reads
 //!   batch.rs        batching of proposals
 //!   voters.rs       changes of voters and learners
 //!   leader.rs       detection of a silent leader
@@ -19,6 +20,7 @@ mod leader;
 mod lifecycle;
 mod notifier;
 mod propose;
+mod read;
 mod recovery;
 mod running;
 mod state;
@@ -37,6 +39,7 @@ use tokio::{
     sync::{Mutex, mpsc},
 };
 
+pub use self::read::VoterTerm;
 use self::{notifier::Notifier, running::ActiveRaft};
 use crate::{
     bulk::{self, Bulk},
@@ -298,6 +301,7 @@ impl<M: Machine> Consensus<M> {
             return;
         };
         match envelope.kind {
+            Kind::Request if self.answer_probe(&running, from, envelope.number, &envelope.body) => {}
             Kind::Request => running.inbox.enqueue(from, envelope.number, envelope.body),
             Kind::Response => self.0.rpc.on_response(from, envelope.number, envelope.body),
         }

@@ -1,11 +1,8 @@
-//! Proposals of changes, and linearizable reads.
+//! Proposals of changes, and retries while the library refuses them.
 
 use std::{future::Future, time::Duration};
 
-use openraft::{
-    ReadPolicy,
-    errors::{ClientWriteError, ForwardToLeader, LinearizableReadError, RaftError},
-};
+use openraft::errors::{ClientWriteError, ForwardToLeader, LinearizableReadError, RaftError};
 use quorate_core::types::NodeId;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -63,21 +60,6 @@ impl<M: Machine> Consensus<M> {
             running.record_unknown_outcome();
         }
         Ok(written?.response.0)
-    }
-
-    /// Makes sure that this node leads, and that it has applied everything acknowledged so far: what
-    /// [`read`](Self::read) shows after this is as new as the moment of the call. That includes proposals that
-    /// ended with [`ProposeError::Unknown`] and are still in the log, since their callers read to learn the outcome.
-    ///
-    /// # Errors
-    /// [`ProposeError::NotLeader`], [`ProposeError::NoQuorum`] or [`ProposeError::Stopped`].
-    pub async fn confirm_leadership(&self) -> Result<(), ProposeError> {
-        let running = self.require_running()?;
-        let attempt = || async {
-            running.resolve_unknown_outcomes().await;
-            running.raft.ensure_linearizable(ReadPolicy::ReadIndex).await.map_err(Refusal::from)
-        };
-        self.retry(&running, (self.0.options.request_timeout, ProposeError::NoQuorum), attempt).await.map(drop)
     }
 
     /// Whether this node leads, as far as it knows.

@@ -1,12 +1,15 @@
 //! The Raft instance and the tasks that run while this node takes part in a cluster.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{
+    Arc,
+    atomic::{AtomicU64, Ordering},
+};
 
 use openraft::{Raft, ServerState, async_runtime::watch::WatchReceiver as _};
 use quorate_core::types::NodeId;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{batch::Batcher, state};
+use super::{batch::Batcher, read::ProbeRounds, state};
 use crate::{
     event::State, ids::ClusterUid, machine::Machine, net::inbox::Inbox, opaque::Opaque, raft::Types, replica::Applier,
     store::DiskWriter,
@@ -20,6 +23,9 @@ pub(super) struct ActiveRaft<M: Machine> {
     pub batcher: Batcher,
     /// Index of the last entry at the time when a proposal last ended with an unknown outcome.
     pub unknown_outcome_index: AtomicU64,
+    /// The highest index that this node has sent to another one as committed.
+    pub announced_commit: Arc<AtomicU64>,
+    pub probes: ProbeRounds,
     pub writer: DiskWriter,
     pub observer: AbortOnDropHandle<()>,
     pub _tasks: [AbortOnDropHandle<()>; 2],

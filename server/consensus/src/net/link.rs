@@ -1,6 +1,13 @@
 //! The network client through which the Raft library sends requests to another node.
 
-use std::{future::Future, sync::Arc, time::Duration};
+use std::{
+    future::Future,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
 
 use futures_util::{Stream, StreamExt};
 use openraft::{
@@ -34,6 +41,8 @@ pub(crate) struct LinkFactory {
     pub rpc: Arc<Rpc>,
     pub options: Arc<Options>,
     pub bulk: Option<Arc<dyn Bulk>>,
+    /// The highest index that any link has sent as committed.
+    pub announced_commit: Arc<AtomicU64>,
 }
 
 /// The client for one other node.
@@ -77,6 +86,7 @@ impl Link {
         &self,
         request: AppendEntriesRequest<Types>,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+        self.factory.announced_commit.fetch_max(request.leader_commit.map_or(0, |id| id.index), Ordering::SeqCst);
         let is_first = request.prev_log_id.is_none();
         let request = Request::Append(request);
         match self.call(RPCTypes::AppendEntries, &request).await? {

@@ -85,6 +85,14 @@ impl Rpc {
         }
     }
 
+    /// Answers a request of `to` if that needs no waiting. Returns whether it did.
+    pub(crate) fn try_respond(&self, cluster: ClusterUid, to: NodeId, number: u64, reply: &Reply) -> bool {
+        codec::encode(reply).is_ok_and(|body| {
+            let message = Envelope { kind: Kind::Response, cluster, number, body }.encode();
+            self.events.try_send(Event::Send { to, message }).is_ok()
+        })
+    }
+
     /// Responds to `to` that this node takes no part in the cluster, so that `to` need not wait.
     pub(crate) fn decline(&self, cluster: ClusterUid, to: NodeId, number: u64) {
         let message = Envelope { kind: Kind::Response, cluster, number, body: Vec::new() }.encode();

@@ -190,7 +190,7 @@ impl RaftLogReader<Types> for LogStore {
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
-        self.0.disk.vote()
+        Ok(self.0.disk.vote()?.inspect(|vote| self.0.record_vote(vote)))
     }
 }
 
@@ -207,6 +207,7 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
+        self.0.record_vote(vote);
         self.0.wait_idle().await;
         let vote = *vote;
         self.0.run(move |disk, era| disk.save_vote(era, &vote)).await

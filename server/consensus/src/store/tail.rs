@@ -13,7 +13,10 @@ use std::{
     collections::BTreeMap,
     io,
     ops::RangeBounds,
-    sync::{Arc, Mutex, atomic::Ordering},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 
 use openraft::storage::IOFlushed;
@@ -22,7 +25,7 @@ use tokio::sync::watch;
 use super::{Disk, journal, table};
 use crate::{
     lock::lock,
-    raft::{Entry, Types},
+    raft::{Entry, Types, Vote},
 };
 
 /// Maximum number of unwritten bytes before an append has to wait, as when the disk hangs (L1).
@@ -34,6 +37,7 @@ pub(crate) struct DiskWriter {
     pub disk: Arc<Disk>,
     era: u64,
     pub(super) tail: Arc<Tail>,
+    term: Arc<AtomicU64>,
 }
 
 /// The unwritten entries of one writer.
@@ -79,11 +83,20 @@ impl Disk {
     /// must not write into the state of its successor.
     pub(crate) fn new_writer(self: &Arc<Self>) -> DiskWriter {
         let era = self.era.fetch_add(1, Ordering::SeqCst) + 1;
-        DiskWriter { disk: self.clone(), era, tail: Arc::default() }
+        DiskWriter { disk: self.clone(), era, tail: Arc::default(), term: Arc::default() }
     }
 }
 
 impl DiskWriter {
+    /// Returns the term of the newest vote. It rises before this node acts under that vote.
+    pub(crate) fn term(&self) -> u64 {
+        self.term.load(Ordering::SeqCst)
+    }
+
+    pub(super) fn record_vote(&self, vote: &Vote) {
+        self.term.fetch_max(vote.leader_id.term, Ordering::SeqCst);
+    }
+
     /// Whether work that waits for the disk has threads of its own.
     pub(crate) fn blocking(&self) -> bool {
         self.disk.config.blocking

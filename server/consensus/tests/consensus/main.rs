@@ -7,5 +7,6 @@ mod damage;
 mod disk;
 mod messages;
 mod paged_store;
+mod reads;
 mod soak;
 mod support;

@@ -37,6 +37,7 @@ class StreamCallsRequest(_message.Message):
     PUT_VALUE_FIELD_NUMBER: _builtins.int
     DELETE_VALUE_FIELD_NUMBER: _builtins.int
     CHANGE_VALUES_FIELD_NUMBER: _builtins.int
+    GET_VALUE_FIELD_NUMBER: _builtins.int
     REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
     require_quorum: _builtins.bool
     """True to execute this call as with the metadata `quorate-require-quorum: true`."""
@@ -83,6 +84,10 @@ class StreamCallsRequest(_message.Message):
     def change_values(self) -> _value_pb2.ChangeValuesRequest:
         """ValueService.ChangeValues."""
 
+    @_builtins.property
+    def get_value(self) -> _value_pb2.GetValueRequest:
+        """ValueService.GetValue. Agents before 0.4.0 answer BAD_REQUEST."""
+
     def __init__(
         self,
         *,
@@ -96,13 +101,14 @@ class StreamCallsRequest(_message.Message):
         put_value: _value_pb2.PutValueRequest | None = ...,
         delete_value: _value_pb2.DeleteValueRequest | None = ...,
         change_values: _value_pb2.ChangeValuesRequest | None = ...,
+        get_value: _value_pb2.GetValueRequest | None = ...,
         require_quorum: _builtins.bool = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["acquire_lock", b"acquire_lock", "bind_name", b"bind_name", "call", b"call", "change_values", b"change_values", "delete_value", b"delete_value", "enter_barrier", b"enter_barrier", "leave_barrier", b"leave_barrier", "put_value", b"put_value", "release_lock", b"release_lock", "timeout", b"timeout", "unbind_name", b"unbind_name"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["acquire_lock", b"acquire_lock", "bind_name", b"bind_name", "call", b"call", "change_values", b"change_values", "delete_value", b"delete_value", "enter_barrier", b"enter_barrier", "get_value", b"get_value", "leave_barrier", b"leave_barrier", "put_value", b"put_value", "release_lock", b"release_lock", "timeout", b"timeout", "unbind_name", b"unbind_name"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["acquire_lock", b"acquire_lock", "bind_name", b"bind_name", "call", b"call", "change_values", b"change_values", "delete_value", b"delete_value", "enter_barrier", b"enter_barrier", "leave_barrier", b"leave_barrier", "put_value", b"put_value", "release_lock", b"release_lock", "require_quorum", b"require_quorum", "timeout", b"timeout", "unbind_name", b"unbind_name"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["acquire_lock", b"acquire_lock", "bind_name", b"bind_name", "call", b"call", "change_values", b"change_values", "delete_value", b"delete_value", "enter_barrier", b"enter_barrier", "get_value", b"get_value", "leave_barrier", b"leave_barrier", "put_value", b"put_value", "release_lock", b"release_lock", "require_quorum", b"require_quorum", "timeout", b"timeout", "unbind_name", b"unbind_name"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_call: _TypeAlias = _typing.Literal["acquire_lock", "release_lock", "bind_name", "unbind_name", "enter_barrier", "leave_barrier", "put_value", "delete_value", "change_values"]  # noqa: Y015
+    _WhichOneofReturnType_call: _TypeAlias = _typing.Literal["acquire_lock", "release_lock", "bind_name", "unbind_name", "enter_barrier", "leave_barrier", "put_value", "delete_value", "change_values", "get_value"]  # noqa: Y015
     _WhichOneofArgType_call: _TypeAlias = _typing.Literal["call", b"call"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_call) -> _WhichOneofReturnType_call | None: ...
 
@@ -123,6 +129,7 @@ class StreamCallsResponse(_message.Message):
     PUT_VALUE_FIELD_NUMBER: _builtins.int
     DELETE_VALUE_FIELD_NUMBER: _builtins.int
     CHANGE_VALUES_FIELD_NUMBER: _builtins.int
+    GET_VALUE_FIELD_NUMBER: _builtins.int
     @_builtins.property
     def acquire_lock(self) -> _lock_pb2.AcquireLockResponse:
         """LockService.AcquireLock."""
@@ -159,6 +166,10 @@ class StreamCallsResponse(_message.Message):
     def change_values(self) -> _value_pb2.ChangeValuesResponse:
         """ValueService.ChangeValues."""
 
+    @_builtins.property
+    def get_value(self) -> _value_pb2.GetValueResponse:
+        """ValueService.GetValue."""
+
     def __init__(
         self,
         *,
@@ -171,12 +182,13 @@ class StreamCallsResponse(_message.Message):
         put_value: _value_pb2.PutValueResponse | None = ...,
         delete_value: _value_pb2.DeleteValueResponse | None = ...,
         change_values: _value_pb2.ChangeValuesResponse | None = ...,
+        get_value: _value_pb2.GetValueResponse | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["acquire_lock", b"acquire_lock", "bind_name", b"bind_name", "call", b"call", "change_values", b"change_values", "delete_value", b"delete_value", "enter_barrier", b"enter_barrier", "leave_barrier", b"leave_barrier", "put_value", b"put_value", "release_lock", b"release_lock", "unbind_name", b"unbind_name"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["acquire_lock", b"acquire_lock", "bind_name", b"bind_name", "call", b"call", "change_values", b"change_values", "delete_value", b"delete_value", "enter_barrier", b"enter_barrier", "get_value", b"get_value", "leave_barrier", b"leave_barrier", "put_value", b"put_value", "release_lock", b"release_lock", "unbind_name", b"unbind_name"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["acquire_lock", b"acquire_lock", "bind_name", b"bind_name", "call", b"call", "change_values", b"change_values", "delete_value", b"delete_value", "enter_barrier", b"enter_barrier", "leave_barrier", b"leave_barrier", "put_value", b"put_value", "release_lock", b"release_lock", "unbind_name", b"unbind_name"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["acquire_lock", b"acquire_lock", "bind_name", b"bind_name", "call", b"call", "change_values", b"change_values", "delete_value", b"delete_value", "enter_barrier", b"enter_barrier", "get_value", b"get_value", "leave_barrier", b"leave_barrier", "put_value", b"put_value", "release_lock", b"release_lock", "unbind_name", b"unbind_name"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_call: _TypeAlias = _typing.Literal["acquire_lock", "release_lock", "bind_name", "unbind_name", "enter_barrier", "leave_barrier", "put_value", "delete_value", "change_values"]  # noqa: Y015
+    _WhichOneofReturnType_call: _TypeAlias = _typing.Literal["acquire_lock", "release_lock", "bind_name", "unbind_name", "enter_barrier", "leave_barrier", "put_value", "delete_value", "change_values", "get_value"]  # noqa: Y015
     _WhichOneofArgType_call: _TypeAlias = _typing.Literal["call", b"call"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_call) -> _WhichOneofReturnType_call | None: ...
 

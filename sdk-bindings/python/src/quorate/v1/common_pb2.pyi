@@ -422,7 +422,9 @@ class Cause(_message.Message):
     """Human-readable description of the cause, in one sentence."""
     @_builtins.property
     def observations(self) -> _containers.RepeatedCompositeFieldContainer[Global___Observation]:
-        """Observations behind the cause: which node saw what, and over which channel."""
+        """Observations behind the cause: which node saw what, and over which channel. Only the first 256 causes of a view have
+        them.
+        """
 
     def __init__(
         self,

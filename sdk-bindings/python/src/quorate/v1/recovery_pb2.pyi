@@ -1943,7 +1943,7 @@ Global___ControlServiceResponse: _TypeAlias = ControlServiceResponse  # noqa: Y0
 
 @_typing.final
 class Recovery(_message.Message):
-    """Status of recovery."""
+    """Status of recovery. Above 3 MiB, later reasons are "...", and later obstacles, waits and problems are left out."""
 
     DESCRIPTOR: _descriptor.Descriptor
 

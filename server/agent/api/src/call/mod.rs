@@ -49,6 +49,7 @@ impl Client {
     /// Executes a call with a permit of its own, under the current access rules (A1).
     async fn execute(&self, call: Call, requires_quorum: bool) -> Result<CallResponse, Status> {
         let method = Method::by_path(method_path(&call)).ok_or(ApiError::Internal("a method declares no right"))?;
+        let requires_quorum = requires_quorum || matches!(&call, Call::GetValue(read) if read.require_quorum);
         let _in_progress = scheduling::ActiveCall::begin();
         let permitted = async {
             let permit =
@@ -92,6 +93,7 @@ routes! {
     UnbindName => NameService::unbind_name;
     EnterBarrier => BarrierService::enter_barrier;
     LeaveBarrier => BarrierService::leave_barrier;
+    GetValue => ValueService::get_value;
     PutValue => ValueService::put_value;
     DeleteValue => ValueService::delete_value;
     ChangeValues => ValueService::change_values;

@@ -24,7 +24,7 @@ use quorate_agent_host::{
 };
 use quorate_agent_wire::database as records;
 use quorate_consensus::{
-    Consensus, DiskStats, Error, Event, NodeId, OpenError, Options, Position, State, Voter as Member,
+    Consensus, DiskStats, Error, Event, NodeId, OpenError, Options, Position, State, Voter as Member, VoterTerm,
 };
 use quorate_core::{
     database::{Database, Rules},
@@ -248,16 +248,21 @@ impl ConsensusHandle {
         self.leader.clone()
     }
 
-    /// Computes the reply to another node, which comes as [`ConsensusOutput::Response`].
-    pub fn reply_to_peer(&self, to: NodeName, number: u64, reply: BoxFuture<'static, Reply>) {
-        let sender = self.responses.0.clone();
-        self.runtime
-            .spawn(async move { sender.send(PeerResponse { to, number, body: encode_reply(reply.await) }).await });
+    /// Returns the highest term that this node knows.
+    #[must_use]
+    pub fn voter_term(&self) -> Option<VoterTerm> {
+        self.consensus.voter_term()
     }
 
-    /// Computes the reply to this node, also if nobody waits for it any more.
-    pub fn reply_locally(&self, sender: oneshot::Sender<Reply>, reply: BoxFuture<'static, Reply>) {
-        self.runtime.spawn(reply.map(|reply| drop(sender.send(reply))));
+    /// Returns a task that computes the reply to another node, which comes as [`ConsensusOutput::Response`].
+    pub fn reply_to_peer(&self, to: NodeName, number: u64, reply: BoxFuture<'static, Reply>) -> BoxFuture<'static, ()> {
+        let sender = self.responses.0.clone();
+        async move { drop(sender.send(PeerResponse { to, number, body: encode_reply(reply.await) }).await) }.boxed()
+    }
+
+    /// Runs a task on the thread of consensus.
+    pub fn spawn(&self, task: BoxFuture<'static, ()>) {
+        self.runtime.spawn(task);
     }
 
     /// Waits for the next event.

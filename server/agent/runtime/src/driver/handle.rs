@@ -204,7 +204,7 @@ impl Handle {
             (requests::Request::Values(request, author), Some(values))
                 if to.is_none() && !is_fenced(&request) && values.is_leader() =>
             {
-                Box::pin(values.serve(*request, author)).await
+                Box::pin(values.serve(*request, author, None)).await
             }
             (request, _) => {
                 let (reply, response) = oneshot::channel();

@@ -2,6 +2,7 @@
 
 use futures_util::FutureExt;
 use quorate_agent_transport::Connections;
+use quorate_consensus::VoterTerm;
 use quorate_core::{Command, Event, quorum::DeliveryError, types::NodeName};
 use quorate_proto::store::v1::{AccessRequest, Author, ProgramRequest};
 use tokio::sync::{mpsc, oneshot};
@@ -47,12 +48,13 @@ impl<T: Connections> Driver<T> {
     /// Sends a request to a node, or to the leader.
     pub(super) fn send_request(&mut self, to: Option<NodeName>, request: Request, reply: oneshot::Sender<Reply>) {
         if to.as_ref().map_or_else(|| self.node.is_leader(), |to| to == self.node.name()) {
-            return self.route(request, Requester::Local(reply));
+            return self.route(request, Requester::Local(reply), None);
         }
         let ticket = self.next_request_id;
         self.next_request_id += 1;
         self.sent_requests.insert(ticket, reply);
-        self.handle(Event::Command(Command::SendRequest { caller_id: ticket, to, body: encode_request(request) }));
+        let body = encode_request(request, self.consensus.voter_term());
+        self.handle(Event::Command(Command::SendRequest { caller_id: ticket, to, body }));
     }
 
     pub(super) fn receive_reply(&mut self, ticket: u64, delivery: Result<Vec<u8>, DeliveryError>) {
@@ -63,12 +65,12 @@ impl<T: Connections> Driver<T> {
 
     pub(super) fn receive_request(&mut self, body: &[u8], requester: Requester) {
         match decode_request(body) {
-            Ok(request) => self.route(request, requester),
+            Ok((request, sender)) => self.route(request, requester, sender),
             Err(error) => self.reply(requester, Err(error)),
         }
     }
 
-    fn route(&mut self, request: Request, requester: Requester) {
+    fn route(&mut self, request: Request, requester: Requester, sender: Option<VoterTerm>) {
         match request {
             Request::Propose(entry) => self.reply_later(requester, self.consensus.leader().propose(entry)),
             Request::Read(piece) => {
@@ -76,7 +78,7 @@ impl<T: Connections> Driver<T> {
                 self.reply_later(requester, async move { leader.read(piece) });
             }
             Request::Admission(request) => self.reply_later(requester, self.consensus.leader().admit(*request)),
-            Request::Values(request, author) => self.serve_values(*request, author, requester),
+            Request::Values(request, author) => self.serve_values(*request, author, requester, sender),
             Request::Recovery(request) => self.serve_recovery(request, requester),
             Request::Access(request) => self.reply_later(requester, dispatch(&self.access, request)),
             Request::Program(request) => self.reply_later(requester, dispatch(&self.program, request)),
@@ -85,7 +87,13 @@ impl<T: Connections> Driver<T> {
 
     /// Checks the names of a fenced write, and queues the write. No name is granted in between, since the driver does
     /// both.
-    fn serve_values(&mut self, mut request: ValuesRequest, author: Option<Author>, requester: Requester) {
+    fn serve_values(
+        &mut self,
+        mut request: ValuesRequest,
+        author: Option<Author>,
+        requester: Requester,
+        sender: Option<VoterTerm>,
+    ) {
         if let ValuesRequest::Change(write) = &mut request
             && !write.held.is_empty()
         {
@@ -94,9 +102,16 @@ impl<T: Connections> Driver<T> {
             };
             (write.change.not_held, write.change.fence) = (check.is_err(), check.ok());
         }
-        match self.consensus.values() {
-            Some(values) => self.reply_later(requester, values.serve(request, author)),
-            None => self.reply(requester, Err(RequestError::NotDone(Obstacle::NotLeader))),
+        let Some(values) = self.consensus.values() else {
+            return self.reply(requester, Err(RequestError::NotDone(Obstacle::NotLeader)));
+        };
+        let (is_short_read, reply) = (request.is_short_read(), values.serve(request, author, sender));
+        match requester {
+            // Two changes of thread would take longer than the work.
+            Requester::Node { name, number } if is_short_read => {
+                tokio::spawn(self.consensus.reply_to_peer(name, number, reply.boxed()));
+            }
+            requester => self.reply_later(requester, reply),
         }
     }
 
@@ -112,8 +127,11 @@ impl<T: Connections> Driver<T> {
     /// Sends a reply when it is ready. The driver does not wait for it.
     pub(super) fn reply_later(&self, requester: Requester, reply: impl Future<Output = Reply> + Send + 'static) {
         match requester {
-            Requester::Local(sender) => self.consensus.reply_locally(sender, reply.boxed()),
-            Requester::Node { name, number } => self.consensus.reply_to_peer(name, number, reply.boxed()),
+            // The reply is computed also if nobody waits for it any more.
+            Requester::Local(sender) => self.consensus.spawn(reply.map(|reply| drop(sender.send(reply))).boxed()),
+            Requester::Node { name, number } => {
+                self.consensus.spawn(self.consensus.reply_to_peer(name, number, reply.boxed()))
+            }
         }
     }
 }

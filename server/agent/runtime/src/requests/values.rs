@@ -10,6 +10,9 @@ use quorate_proto::store::v1::{Author, DiskSpace, EtcdAnswer, EtcdRequest, Lease
 
 use super::{Obstacle, Request, RequestError, Response, TypedRequest, unexpected};
 
+/// Maximum size of a short transaction, in bytes.
+const MAX_SHORT_TXN_BYTES: usize = 1024;
+
 /// A request about values.
 #[derive(Clone, PartialEq, Debug)]
 pub enum ValuesRequest {
@@ -27,6 +30,21 @@ pub enum ValuesRequest {
     LogEnd(LogEnd),
     /// Reads or changes the keys of etcd's clients.
     Etcd(EtcdRequest),
+}
+
+impl ValuesRequest {
+    /// Returns whether the request is a read that takes the thread of its task only a moment.
+    #[must_use]
+    pub fn is_short_read(&self) -> bool {
+        match self {
+            Self::Read(query) => query.path.is_some(),
+            // The thread that reads the keys also encodes them.
+            Self::Etcd(EtcdRequest { kind: Some(etcd_request::Kind::Read(read)) }) => {
+                read.txn.len() <= MAX_SHORT_TXN_BYTES
+            }
+            _ => false,
+        }
+    }
 }
 
 /// The response to the request of the same name.

@@ -8,6 +8,7 @@ use quorate_agent_wire::{
     parts::{token, token_to_pb},
     values,
 };
+use quorate_consensus::{NodeId, VoterTerm};
 use quorate_core::{
     quorum::DeliveryError,
     values::{LeaseTimes, Limit, MAX_TOTAL_BYTES, MAX_VALUES, Outcome, RevisionUnavailable},
@@ -24,9 +25,9 @@ const MAX_REPLY_BYTES: usize = quorate_proto::codec::MAX_BYTES / 2;
 /// The reply to a request of a later release, which another node may know.
 const UNKNOWN_KIND: RequestError = RequestError::NotDone(Obstacle::NotLeader);
 
-/// Encodes a request.
+/// Encodes a request, with the term of its sender.
 #[must_use]
-pub fn encode_request(request: Request) -> Vec<u8> {
+pub fn encode_request(request: Request, sender: Option<VoterTerm>) -> Vec<u8> {
     use leader_request::Kind;
     let kind = match request {
         Request::Propose(entry) => Kind::Propose(entry),
@@ -37,16 +38,19 @@ pub fn encode_request(request: Request) -> Vec<u8> {
         Request::Admission(request) => Kind::Admission(*request),
         Request::Program(request) => Kind::Program(request),
     };
-    pb::LeaderRequest { kind: Some(kind) }.encode_to_vec()
+    let sender = sender.map(|VoterTerm { id, term }| pb::VoterTerm { node_id: id.0.to_vec(), term });
+    pb::LeaderRequest { kind: Some(kind), sender }.encode_to_vec()
 }
 
-/// Decodes a request.
+/// Decodes a request, and the term of its sender.
 ///
 /// # Errors
 /// The reply to a request that is malformed or unknown.
-pub fn decode_request(bytes: &[u8]) -> Result<Request, RequestError> {
+pub fn decode_request(bytes: &[u8]) -> Result<(Request, Option<VoterTerm>), RequestError> {
     use leader_request::Kind;
-    Ok(match pb::LeaderRequest::decode(bytes).map_err(malformed)?.kind.ok_or(UNKNOWN_KIND)? {
+    let pb::LeaderRequest { kind, sender } = pb::LeaderRequest::decode(bytes).map_err(malformed)?;
+    let sender = sender.and_then(|from| Some(VoterTerm { id: NodeId(from.node_id.try_into().ok()?), term: from.term }));
+    let request = match kind.ok_or(UNKNOWN_KIND)? {
         Kind::Propose(entry) => Request::Propose(entry),
         Kind::Read(piece) => Request::Read(piece),
         Kind::Values(pb::ValuesRequest { held, kind, author }) => Request::Values(
@@ -57,7 +61,8 @@ pub fn decode_request(bytes: &[u8]) -> Result<Request, RequestError> {
         Kind::Access(request) => Request::Access(request),
         Kind::Admission(request) => Request::Admission(Box::new(request)),
         Kind::Program(request) => Request::Program(request),
-    })
+    };
+    Ok((request, sender))
 }
 
 /// Encodes a reply.

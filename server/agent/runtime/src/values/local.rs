@@ -9,7 +9,7 @@ use std::{
 use prost::Message;
 use quorate_agent_host::clock::wall;
 use quorate_agent_wire as wire;
-use quorate_consensus::{Consensus, Machine, WeakConsensus};
+use quorate_consensus::{Consensus, Machine, VoterTerm, WeakConsensus};
 use quorate_core::{
     database::Rules,
     types::{Features, Instant},
@@ -93,11 +93,13 @@ impl<M: Machine> LocalValues<M> {
         self.space.are_voters_full.store(are_full, Ordering::Relaxed);
     }
 
-    /// Serves a request whose names the caller has checked. The request takes its turn at once.
+    /// Serves a request whose names the caller has checked. The request takes its turn at once. `sender` is the term
+    /// of the node that has forwarded it.
     pub fn serve(
         self: &Arc<Self>,
         request: ValuesRequest,
         author: Option<pb::Author>,
+        sender: Option<VoterTerm>,
     ) -> impl Future<Output = Reply> + Send + use<M> {
         let guard = match &request {
             ValuesRequest::Change(write) => {
@@ -106,10 +108,16 @@ impl<M: Machine> LocalValues<M> {
             ValuesRequest::Read(query) => self.write_queue.enter(Scope::of_query(query), false),
             _ => self.write_queue.enter(Scope::default(), false),
         };
-        Arc::clone(self).respond(request, author, guard)
+        Arc::clone(self).respond(request, author, sender, guard)
     }
 
-    async fn respond(self: Arc<Self>, request: ValuesRequest, author: Option<pb::Author>, guard: QueueGuard) -> Reply {
+    async fn respond(
+        self: Arc<Self>,
+        request: ValuesRequest,
+        author: Option<pb::Author>,
+        sender: Option<VoterTerm>,
+        guard: QueueGuard,
+    ) -> Reply {
         let access = self.rules.borrow().access.clone();
         if author.as_ref().is_some_and(|author| author.rules_revision < access.revision) {
             return Err(RequestError::Refused(access.revision));
@@ -122,7 +130,7 @@ impl<M: Machine> LocalValues<M> {
                 ValuesResponse::Change(self.change(ValuesChange { writer, ..write.change }, author, guard).await?)
             }
             ValuesRequest::Read(query) => {
-                self.confirm_leadership().await?;
+                self.confirm_leadership_with(sender).await?;
                 ValuesResponse::Read(
                     read_blocking(&self.store, move |store| store.view()?.page(&query)).await.map_err(read_error)?,
                 )
@@ -131,7 +139,9 @@ impl<M: Machine> LocalValues<M> {
                 changes_after(&self.store, after.0, POLL_TIMEOUT).await.map_err(read_error)?,
             ),
             ValuesRequest::Lease(query) => ValuesResponse::Lease(self.lease(query, account.unwrap_or_default()).await?),
-            ValuesRequest::Etcd(request) => ValuesResponse::Etcd(Box::pin(self.serve_etcd(request, author)).await?),
+            ValuesRequest::Etcd(request) => {
+                ValuesResponse::Etcd(Box::pin(self.serve_etcd(request, author, sender)).await?)
+            }
             ValuesRequest::LogEnd(_) => ValuesResponse::LogEnd(self.consensus()?.log_end().unwrap_or_default()),
             ValuesRequest::HasSpace(_) => ValuesResponse::HasSpace(self.space.state(&self.store).await),
         }))
@@ -228,7 +238,11 @@ impl<M: Machine> LocalValues<M> {
     }
 
     pub(super) async fn confirm_leadership(&self) -> Result<(), RequestError> {
-        self.consensus()?.confirm_leadership().await.map_err(log_error)
+        self.confirm_leadership_with(None).await
+    }
+
+    pub(super) async fn confirm_leadership_with(&self, sender: Option<VoterTerm>) -> Result<(), RequestError> {
+        self.consensus()?.confirm_leadership_with(sender).await.map_err(log_error)
     }
 
     pub(super) async fn with_machine<T: Send + 'static>(

@@ -1,6 +1,6 @@
 //! Reads of the values on threads of their own, so that a disk that hangs stops no other call and no health check.
 
-use std::{io, panic::resume_unwind, time::Duration};
+use std::{io, panic::resume_unwind, sync::LazyLock, thread::available_parallelism, time::Duration};
 
 use quorate_core::values::ChangesSince;
 use quorate_values::Store;
@@ -8,8 +8,9 @@ use tokio::{sync::Semaphore, task::spawn_blocking, time::timeout};
 
 /// Bytes of changes after which no further revision is read.
 const MAX_CHANGE_BYTES: usize = 1024 * 1024;
-/// Limits the concurrent reads. Further reads wait without a thread.
-static READ_SLOTS: Semaphore = Semaphore::const_new(16);
+/// Limits the concurrent reads, since each thread keeps memory of its own. Further reads wait without a thread.
+static READ_SLOTS: LazyLock<Semaphore> =
+    LazyLock::new(|| Semaphore::new(available_parallelism().map_or(4, |processors| processors.get().clamp(4, 16))));
 
 /// Runs a function that may wait for the disk.
 pub async fn read_blocking<T: Send + 'static>(store: &Store, read: impl FnOnce(&Store) -> T + Send + 'static) -> T {

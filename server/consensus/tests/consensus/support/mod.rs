@@ -25,13 +25,18 @@ pub const CLUSTER: ClusterUid = ClusterUid([0xC1; 16]);
 pub const OTHER_CLUSTER: ClusterUid = ClusterUid([0xC2; 16]);
 
 /// Remembers every change, in order.
-#[derive(Default, Clone, PartialEq, Eq, Debug)]
+#[derive(Default, Clone, Debug)]
 pub struct RecordingMachine {
     pub changes: Vec<Vec<u8>>,
+    /// Changes wait while this is locked.
+    pub pause: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Machine for RecordingMachine {
     fn apply(&mut self, _: u64, change: &[u8]) -> std::io::Result<Vec<u8>> {
+        if self.pause.try_lock().is_err() {
+            tokio::task::block_in_place(|| drop(self.pause.blocking_lock()));
+        }
         self.changes.push(change.to_vec());
         Ok(format!("{}", self.changes.len()).into_bytes())
     }

@@ -15,7 +15,7 @@ import { file_quorate_v1_lock } from "./lock_pb.js";
 import type { BindNameRequest, BindNameResponse, UnbindNameRequest, UnbindNameResponse } from "./name_pb.js";
 import { file_quorate_v1_name } from "./name_pb.js";
 import { file_quorate_v1_rights } from "./rights_pb.js";
-import type { ChangeValuesRequest, ChangeValuesResponse, DeleteValueRequest, DeleteValueResponse, PutValueRequest, PutValueResponse } from "./value_pb.js";
+import type { ChangeValuesRequest, ChangeValuesResponse, DeleteValueRequest, DeleteValueResponse, GetValueRequest, GetValueResponse, PutValueRequest, PutValueResponse } from "./value_pb.js";
 import { file_quorate_v1_value } from "./value_pb.js";
 import type { Message } from "@bufbuild/protobuf";
 
@@ -23,7 +23,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file quorate/v1/call.proto.
  */
 export const file_quorate_v1_call: GenFile = /*@__PURE__*/
-  fileDesc("ChVxdW9yYXRlL3YxL2NhbGwucHJvdG8SCnF1b3JhdGUudjEi0AQKElN0cmVhbUNhbGxzUmVxdWVzdBIqCgd0aW1lb3V0GAEgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEjYKDGFjcXVpcmVfbG9jaxgCIAEoCzIeLnF1b3JhdGUudjEuQWNxdWlyZUxvY2tSZXF1ZXN0SAASNgoMcmVsZWFzZV9sb2NrGAMgASgLMh4ucXVvcmF0ZS52MS5SZWxlYXNlTG9ja1JlcXVlc3RIABIwCgliaW5kX25hbWUYBCABKAsyGy5xdW9yYXRlLnYxLkJpbmROYW1lUmVxdWVzdEgAEjQKC3VuYmluZF9uYW1lGAUgASgLMh0ucXVvcmF0ZS52MS5VbmJpbmROYW1lUmVxdWVzdEgAEjgKDWVudGVyX2JhcnJpZXIYBiABKAsyHy5xdW9yYXRlLnYxLkVudGVyQmFycmllclJlcXVlc3RIABI4Cg1sZWF2ZV9iYXJyaWVyGAcgASgLMh8ucXVvcmF0ZS52MS5MZWF2ZUJhcnJpZXJSZXF1ZXN0SAASMAoJcHV0X3ZhbHVlGAggASgLMhsucXVvcmF0ZS52MS5QdXRWYWx1ZVJlcXVlc3RIABI2CgxkZWxldGVfdmFsdWUYCSABKAsyHi5xdW9yYXRlLnYxLkRlbGV0ZVZhbHVlUmVxdWVzdEgAEjgKDWNoYW5nZV92YWx1ZXMYCiABKAsyHy5xdW9yYXRlLnYxLkNoYW5nZVZhbHVlc1JlcXVlc3RIABIWCg5yZXF1aXJlX3F1b3J1bRgPIAEoCEIGCgRjYWxsIpYEChNTdHJlYW1DYWxsc1Jlc3BvbnNlEjcKDGFjcXVpcmVfbG9jaxgCIAEoCzIfLnF1b3JhdGUudjEuQWNxdWlyZUxvY2tSZXNwb25zZUgAEjcKDHJlbGVhc2VfbG9jaxgDIAEoCzIfLnF1b3JhdGUudjEuUmVsZWFzZUxvY2tSZXNwb25zZUgAEjEKCWJpbmRfbmFtZRgEIAEoCzIcLnF1b3JhdGUudjEuQmluZE5hbWVSZXNwb25zZUgAEjUKC3VuYmluZF9uYW1lGAUgASgLMh4ucXVvcmF0ZS52MS5VbmJpbmROYW1lUmVzcG9uc2VIABI5Cg1lbnRlcl9iYXJyaWVyGAYgASgLMiAucXVvcmF0ZS52MS5FbnRlckJhcnJpZXJSZXNwb25zZUgAEjkKDWxlYXZlX2JhcnJpZXIYByABKAsyIC5xdW9yYXRlLnYxLkxlYXZlQmFycmllclJlc3BvbnNlSAASMQoJcHV0X3ZhbHVlGAggASgLMhwucXVvcmF0ZS52MS5QdXRWYWx1ZVJlc3BvbnNlSAASNwoMZGVsZXRlX3ZhbHVlGAkgASgLMh8ucXVvcmF0ZS52MS5EZWxldGVWYWx1ZVJlc3BvbnNlSAASOQoNY2hhbmdlX3ZhbHVlcxgKIAEoCzIgLnF1b3JhdGUudjEuQ2hhbmdlVmFsdWVzUmVzcG9uc2VIAEIGCgRjYWxsMmcKC0NhbGxTZXJ2aWNlElgKC1N0cmVhbUNhbGxzEh4ucXVvcmF0ZS52MS5TdHJlYW1DYWxsc1JlcXVlc3QaHy5xdW9yYXRlLnYxLlN0cmVhbUNhbGxzUmVzcG9uc2UiBOjgGAIoATABQnwKDWlvLnF1b3JhdGUudjFCCUNhbGxQcm90b1ABWjBnaXRodWIuY29tL3F1b3JhdGUvcXVvcmF0ZS9zZGstYmluZGluZ3MvZ28vdjE7djGiAgNRUlSqAgpRdW9yYXRlLlYxygIKUXVvcmF0ZVxWMeoCC1F1b3JhdGU6OlYxYgZwcm90bzM", [file_google_protobuf_duration, file_quorate_v1_barrier, file_quorate_v1_lock, file_quorate_v1_name, file_quorate_v1_rights, file_quorate_v1_value]);
+  fileDesc("ChVxdW9yYXRlL3YxL2NhbGwucHJvdG8SCnF1b3JhdGUudjEiggUKElN0cmVhbUNhbGxzUmVxdWVzdBIqCgd0aW1lb3V0GAEgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEjYKDGFjcXVpcmVfbG9jaxgCIAEoCzIeLnF1b3JhdGUudjEuQWNxdWlyZUxvY2tSZXF1ZXN0SAASNgoMcmVsZWFzZV9sb2NrGAMgASgLMh4ucXVvcmF0ZS52MS5SZWxlYXNlTG9ja1JlcXVlc3RIABIwCgliaW5kX25hbWUYBCABKAsyGy5xdW9yYXRlLnYxLkJpbmROYW1lUmVxdWVzdEgAEjQKC3VuYmluZF9uYW1lGAUgASgLMh0ucXVvcmF0ZS52MS5VbmJpbmROYW1lUmVxdWVzdEgAEjgKDWVudGVyX2JhcnJpZXIYBiABKAsyHy5xdW9yYXRlLnYxLkVudGVyQmFycmllclJlcXVlc3RIABI4Cg1sZWF2ZV9iYXJyaWVyGAcgASgLMh8ucXVvcmF0ZS52MS5MZWF2ZUJhcnJpZXJSZXF1ZXN0SAASMAoJcHV0X3ZhbHVlGAggASgLMhsucXVvcmF0ZS52MS5QdXRWYWx1ZVJlcXVlc3RIABI2CgxkZWxldGVfdmFsdWUYCSABKAsyHi5xdW9yYXRlLnYxLkRlbGV0ZVZhbHVlUmVxdWVzdEgAEjgKDWNoYW5nZV92YWx1ZXMYCiABKAsyHy5xdW9yYXRlLnYxLkNoYW5nZVZhbHVlc1JlcXVlc3RIABIwCglnZXRfdmFsdWUYCyABKAsyGy5xdW9yYXRlLnYxLkdldFZhbHVlUmVxdWVzdEgAEhYKDnJlcXVpcmVfcXVvcnVtGA8gASgIQgYKBGNhbGwiyQQKE1N0cmVhbUNhbGxzUmVzcG9uc2USNwoMYWNxdWlyZV9sb2NrGAIgASgLMh8ucXVvcmF0ZS52MS5BY3F1aXJlTG9ja1Jlc3BvbnNlSAASNwoMcmVsZWFzZV9sb2NrGAMgASgLMh8ucXVvcmF0ZS52MS5SZWxlYXNlTG9ja1Jlc3BvbnNlSAASMQoJYmluZF9uYW1lGAQgASgLMhwucXVvcmF0ZS52MS5CaW5kTmFtZVJlc3BvbnNlSAASNQoLdW5iaW5kX25hbWUYBSABKAsyHi5xdW9yYXRlLnYxLlVuYmluZE5hbWVSZXNwb25zZUgAEjkKDWVudGVyX2JhcnJpZXIYBiABKAsyIC5xdW9yYXRlLnYxLkVudGVyQmFycmllclJlc3BvbnNlSAASOQoNbGVhdmVfYmFycmllchgHIAEoCzIgLnF1b3JhdGUudjEuTGVhdmVCYXJyaWVyUmVzcG9uc2VIABIxCglwdXRfdmFsdWUYCCABKAsyHC5xdW9yYXRlLnYxLlB1dFZhbHVlUmVzcG9uc2VIABI3CgxkZWxldGVfdmFsdWUYCSABKAsyHy5xdW9yYXRlLnYxLkRlbGV0ZVZhbHVlUmVzcG9uc2VIABI5Cg1jaGFuZ2VfdmFsdWVzGAogASgLMiAucXVvcmF0ZS52MS5DaGFuZ2VWYWx1ZXNSZXNwb25zZUgAEjEKCWdldF92YWx1ZRgLIAEoCzIcLnF1b3JhdGUudjEuR2V0VmFsdWVSZXNwb25zZUgAQgYKBGNhbGwyZwoLQ2FsbFNlcnZpY2USWAoLU3RyZWFtQ2FsbHMSHi5xdW9yYXRlLnYxLlN0cmVhbUNhbGxzUmVxdWVzdBofLnF1b3JhdGUudjEuU3RyZWFtQ2FsbHNSZXNwb25zZSIE6OAYAigBMAFCfAoNaW8ucXVvcmF0ZS52MUIJQ2FsbFByb3RvUAFaMGdpdGh1Yi5jb20vcXVvcmF0ZS9xdW9yYXRlL3Nkay1iaW5kaW5ncy9nby92MTt2MaICA1FSVKoCClF1b3JhdGUuVjHKAgpRdW9yYXRlXFYx6gILUXVvcmF0ZTo6VjFiBnByb3RvMw", [file_google_protobuf_duration, file_quorate_v1_barrier, file_quorate_v1_lock, file_quorate_v1_name, file_quorate_v1_rights, file_quorate_v1_value]);
 
 /**
  * One call.
@@ -117,6 +117,14 @@ export type StreamCallsRequest = Message<"quorate.v1.StreamCallsRequest"> & {
      */
     value: ChangeValuesRequest;
     case: "changeValues";
+  } | {
+    /**
+     * ValueService.GetValue. Agents before 0.4.0 answer BAD_REQUEST.
+     *
+     * @generated from field: quorate.v1.GetValueRequest get_value = 11;
+     */
+    value: GetValueRequest;
+    case: "getValue";
   } | { case: undefined; value?: undefined };
 
   /**
@@ -217,6 +225,14 @@ export type StreamCallsResponse = Message<"quorate.v1.StreamCallsResponse"> & {
      */
     value: ChangeValuesResponse;
     case: "changeValues";
+  } | {
+    /**
+     * ValueService.GetValue.
+     *
+     * @generated from field: quorate.v1.GetValueResponse get_value = 11;
+     */
+    value: GetValueResponse;
+    case: "getValue";
   } | { case: undefined; value?: undefined };
 };
 

@@ -281,7 +281,8 @@ export type Cause = Message<"quorate.v1.Cause"> & {
   nodeName: string;
 
   /**
-   * Observations behind the cause: which node saw what, and over which channel.
+   * Observations behind the cause: which node saw what, and over which channel. Only the first 256 causes of a view have
+   * them.
    *
    * @generated from field: repeated quorate.v1.Observation observations = 3;
    */

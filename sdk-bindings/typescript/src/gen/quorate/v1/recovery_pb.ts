@@ -1715,7 +1715,7 @@ export const ControlServiceResponseSchema: GenMessage<ControlServiceResponse> = 
   messageDesc(file_quorate_v1_recovery, 33);
 
 /**
- * Status of recovery.
+ * Status of recovery. Above 3 MiB, later reasons are "...", and later obstacles, waits and problems are left out.
  *
  * @generated from message quorate.v1.Recovery
  */

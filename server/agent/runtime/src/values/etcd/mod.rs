@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 
 use prost::Message;
 use quorate_agent_wire::etcd as wire;
-use quorate_consensus::Machine;
+use quorate_consensus::{Machine, VoterTerm};
 use quorate_core::{
     types::Features,
     values::etcd::{ChangeKind, Error, LeaseUser},
@@ -32,11 +32,16 @@ type Answer = Result<pb::EtcdAnswer, RequestError>;
 
 impl<M: Machine> LocalValues<M> {
     /// Serves a request as the leader. A large payload waits here until its further pieces are read.
-    pub(super) async fn serve_etcd(&self, request: pb::EtcdRequest, author: Option<pb::Author>) -> Answer {
+    pub(super) async fn serve_etcd(
+        &self,
+        request: pb::EtcdRequest,
+        author: Option<pb::Author>,
+        sender: Option<VoterTerm>,
+    ) -> Answer {
         let account = author.as_ref().map(|author| Arc::<str>::from(&*author.account)).unwrap_or_default();
         let kind = request.kind.ok_or(RequestError::NotDone(Obstacle::NotLeader))?;
         if !matches!(kind, Kind::Change(_) | Kind::Events(_) | Kind::Piece(_)) {
-            self.confirm_leadership().await?;
+            self.confirm_leadership_with(sender.filter(|_| matches!(kind, Kind::Read(_)))).await?;
         }
         let found = match kind {
             Kind::Piece(query) => return Ok(self.payloads.piece(query)),
@@ -59,7 +64,8 @@ impl<M: Machine> LocalValues<M> {
     }
 
     fn answer(&self, found: Found) -> pb::EtcdAnswer {
-        let (usage, term) = (self.store().usage(), self.consensus().map_or(0, |consensus| consensus.state().term));
+        let term = self.consensus().ok().and_then(|consensus| consensus.voter_term()).map_or(0, |own| own.term);
+        let usage = self.store().usage();
         let status = Some(pb::EtcdStatus {
             index: usage.applied,
             term,
