@@ -44,7 +44,8 @@ type Options struct {
 	// session and stale data at warning level. Default: only panics of callbacks are logged, to [slog.Default].
 	Logger *slog.Logger
 	// DialOptions are further options for each gRPC connection, such as interceptors, or the stats handler of an
-	// instrumentation. They take precedence over those of this package.
+	// instrumentation. They take precedence over those of this package. With any of them, each call is a gRPC call of
+	// its own, which is slower than the streams of calls that a client uses otherwise.
 	DialOptions []grpc.DialOption
 	// Key is the access key, which is sent with every call. Not allowed with KeyFile.
 	//

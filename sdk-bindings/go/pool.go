@@ -23,6 +23,9 @@ import (
 // Version is the version of this package.
 const Version = "0.4.0"
 
+// The bytes that an agent may send ahead, on one stream and on a connection. A page of a list fits the former.
+const streamWindow, connectionWindow = 2 << 20, 16 << 20
+
 // Stubs are the generated clients of one endpoint, for [Call].
 type Stubs struct {
 	// Endpoint is the endpoint, as host:port.
@@ -88,25 +91,30 @@ func newPool(options Options) (*pool, error) {
 			p.close()
 			return nil, &OptionsError{err.Error()}
 		}
+		var calls grpc.ClientConnInterface = conn
+		// The program's interceptors and handlers expect single calls, and a higher level takes no others.
+		if len(options.DialOptions) == 0 && options.At == "" {
+			calls = &streamingConn{ClientConn: conn, ctx: p.ctx, key: key}
+		}
 		p.stubs = append(p.stubs, &Stubs{
 			Endpoint:   endpoint,
 			Conn:       conn,
 			Access:     v1.NewAccessServiceClient(conn),
 			Admin:      v1.NewAdminServiceClient(conn),
-			Barriers:   v1.NewBarrierServiceClient(conn),
+			Barriers:   v1.NewBarrierServiceClient(calls),
 			Elections:  v1.NewElectionServiceClient(conn),
 			Etcd:       v1.NewEtcdServiceClient(conn),
 			Events:     v1.NewEventServiceClient(conn),
 			Fencing:    v1.NewFencingServiceClient(conn),
 			Hierarchy:  v1.NewHierarchyServiceClient(conn),
-			Locks:      v1.NewLockServiceClient(conn),
+			Locks:      v1.NewLockServiceClient(calls),
 			Membership: v1.NewMembershipServiceClient(conn),
-			Names:      v1.NewNameServiceClient(conn),
+			Names:      v1.NewNameServiceClient(calls),
 			Quorum:     v1.NewQuorumServiceClient(conn),
 			Recovery:   v1.NewRecoveryServiceClient(conn),
 			Roles:      v1.NewRoleServiceClient(conn),
 			Sessions:   v1.NewSessionServiceClient(conn),
-			Values:     v1.NewValueServiceClient(conn),
+			Values:     v1.NewValueServiceClient(calls),
 		})
 	}
 	return p, nil
@@ -141,6 +149,9 @@ func dialOptions(options *Options, transport credentials.TransportCredentials, k
 			},
 			MinConnectTimeout: options.ConnectTimeout,
 		}),
+		// Without fixed windows, gRPC estimates the bandwidth with a ping after nearly every response.
+		grpc.WithStaticStreamWindowSize(streamWindow),
+		grpc.WithStaticConnWindowSize(connectionWindow),
 		grpc.WithIdleTimeout(0),
 		grpc.WithNoProxy(),
 		grpc.WithDisableRetry(),

@@ -21,8 +21,9 @@ func (move) Error() string { return "another agent is current" }
 // as its cause.
 func guard(ctx context.Context, stubs *Stubs, search func(context.Context) int) (context.Context, context.CancelFunc) {
 	guarded, cancel := context.WithCancelCause(ctx)
-	go func() {
-		for pause(guarded, probe) == nil {
+	// Most calls end before the first probe, and need no goroutine.
+	first := time.AfterFunc(probe, func() {
+		for err := guarded.Err(); err == nil; err = pause(guarded, probe) {
 			if silent, stale := probeAgent(guarded, stubs); silent {
 				cancel(nil)
 			} else if stale && search != nil {
@@ -31,8 +32,11 @@ func guard(ctx context.Context, stubs *Stubs, search func(context.Context) int) 
 				}
 			}
 		}
-	}()
-	return guarded, func() { cancel(nil) }
+	})
+	return guarded, func() {
+		first.Stop()
+		cancel(nil)
+	}
 }
 
 func probeAgent(ctx context.Context, stubs *Stubs) (silent, stale bool) {

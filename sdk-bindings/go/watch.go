@@ -80,6 +80,8 @@ type reader[M any] struct {
 	stop     context.CancelFunc
 	reading  sync.WaitGroup
 	batcher  batcher[M]
+	// silence limits the wait for a message.
+	silence *time.Timer
 }
 
 type received[M any] struct {
@@ -184,12 +186,11 @@ func (w *Watch[M]) receive(ctx context.Context) ([]*M, error) {
 
 // await waits for the next message or error of a stream.
 func (w *Watch[M]) await(ctx context.Context, from *reader[M]) received[M] {
-	silent := time.NewTimer(idle)
-	defer silent.Stop()
+	from.silence.Reset(idle)
 	select {
 	case next := <-from.messages:
 		return next
-	case <-silent.C:
+	case <-from.silence.C:
 		return received[M]{err: ErrSilent}
 	case <-ctx.Done():
 		return received[M]{err: ctx.Err()}
@@ -286,7 +287,7 @@ func (w *Watch[M]) current(ctx context.Context) (*reader[M], error) {
 // read starts to read a stream, a few messages ahead.
 func (w *Watch[M]) read(index int, cursor string) *reader[M] {
 	ctx, stop := context.WithCancel(attemptContext(w.ctx, &w.resume.route))
-	reader := &reader[M]{index: index, messages: make(chan received[M], ahead), stop: stop}
+	reader := &reader[M]{index: index, messages: make(chan received[M], ahead), stop: stop, silence: time.NewTimer(idle)}
 	tell := func(next received[M]) bool {
 		select {
 		case reader.messages <- next:
