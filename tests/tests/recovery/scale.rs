@@ -1,4 +1,4 @@
-//! Test of many services with a deep graph of dependencies.
+//! Tests of many services.
 
 use quorate::v1::{self, placement::Count};
 use quorate_tests::services::*;
@@ -44,4 +44,26 @@ async fn two_hundred_services_in_a_deep_graph_follow_a_killed_node() {
 
 fn position(lines: &[String], line: &str) -> usize {
     lines.iter().position(|other| other == line).unwrap_or_else(|| panic!("no {line:?}"))
+}
+
+/// Each instance names the obstacle on each node, which is 5 MB in all.
+#[tokio::test]
+async fn responses_fit_a_default_client_with_the_most_instances() {
+    let cluster = plan(3).form_quorate().await;
+    let (agent, stage) = (cluster.agent(cluster.others(&cluster.primary().await)[0]), ServiceFixture::default());
+    let service = |number: usize, instances| {
+        let (count, selector) = (Some(Count::Instances(instances)), [("k".repeat(200), "v".into())].into());
+        let placement = Some(v1::Placement { count, selector, ..<_>::default() });
+        v1::Service { placement, ..stage.single(&format!("{number:063}")) }
+    };
+    let refusal = apply(agent, (0..1000).map(|number| service(number, 1001)).collect()).await.unwrap_err();
+    assert!(refusal.message().contains("instances") && refusal.message().len() < 4096, "{refusal}");
+    let applied = apply(agent, (0..1000).map(|number| service(number, 10)).collect()).await.unwrap();
+    assert_eq!(applied.shifts.len(), 10_000);
+    assert!(applied.shifts[0].reason.contains("does not match"), "{:?}", applied.shifts[0]);
+    quorate_tests::wait_for("all instances", quorate_tests::MAX_WAIT, async || match recovery(agent).await {
+        Ok(status) if status.unplaced.len() == 10_000 => Ok(()),
+        other => Err(format!("{:?}", other.map(|status| status.unplaced.len()))),
+    })
+    .await;
 }

@@ -8,6 +8,7 @@
 //! This crate knows neither gRPC clients nor access rules. Its callers attach their access decisions to requests.
 
 pub mod consensus;
+pub mod details;
 pub mod driver;
 pub mod members;
 pub mod metrics;

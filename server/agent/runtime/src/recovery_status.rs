@@ -15,7 +15,7 @@ use quorate_core::{
 use quorate_proto::{store::v1 as pb, v1};
 
 pub use self::roles::{attributes_to_pb, decode_switchover, switchover_to_pb};
-use crate::consensus;
+use crate::{consensus, details};
 
 /// Combines an epoch and a revision into one number, which rises with the grant and within it.
 #[must_use]
@@ -53,7 +53,9 @@ pub fn shifts_to_pb(shifts: Vec<PlannedChange>) -> v1::ExplainRecoveryResponse {
     };
     let is_restart = |shift: &v1::Shift| !shift.to_node.is_empty() && shift.to_node == shift.from_node;
     let (restarts, shifts) = shifts.into_iter().map(shift).partition(is_restart);
-    v1::ExplainRecoveryResponse { header: None, shifts, restarts }
+    let mut forecast = v1::ExplainRecoveryResponse { header: None, shifts, restarts };
+    details::fit_forecast(&mut forecast);
+    forecast
 }
 
 /// Converts the status of recovery to its message.
@@ -79,7 +81,7 @@ pub fn recovery_to_pb(status: &RecoveryStatus, leader: String) -> v1::Recovery {
         .iter()
         .map(|(service, required)| v1::BlockedService { service: service.to_string(), requires: required.to_string() });
     let is_stuck = |unit: &&UnitStatus| unit.report.as_ref().is_some_and(|report| report.safety.is_stuck);
-    v1::Recovery {
+    let mut recovery = v1::Recovery {
         epoch: status.epoch.0,
         stage: stage.into(),
         level,
@@ -99,7 +101,9 @@ pub fn recovery_to_pb(status: &RecoveryStatus, leader: String) -> v1::Recovery {
         shutting_down: status.shuts_down,
         replicas: status.replicas.iter().map(roles::replica_to_pb).collect(),
         failed_stops: status.units.iter().filter(is_stuck).map(|unit| unit_to_pb(unit, status)).collect(),
-    }
+    };
+    details::fit_recovery(&mut recovery);
+    recovery
 }
 
 fn rollouts_to_pb(status: &RecoveryStatus) -> Vec<v1::Rollout> {

@@ -2,6 +2,7 @@
 //! systemd.
 
 use std::{
+    collections::VecDeque,
     process::{Command, Stdio},
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
@@ -24,9 +25,14 @@ struct Entry {
     message: Value,
 }
 
-/// Returns the last lines of a unit, or the lines after a cursor, and the next cursor. If the journal cannot be read, a
-/// single line says why.
-pub(super) fn read(unit: &str, is_user_unit: bool, after: Option<&str>, lines: usize) -> (Vec<Line>, String) {
+/// Returns the last lines of a unit, or the lines after a cursor, and the next cursor. Their texts have about
+/// `max_bytes` at most. If the journal cannot be read, a single line says why.
+pub(super) fn read(
+    unit: &str,
+    is_user_unit: bool,
+    after: Option<&str>,
+    (lines, max_bytes): (usize, u64),
+) -> (Vec<Line>, String) {
     let (now, after) = (SystemTime::now(), after.filter(|after| !after.is_empty()));
     let mut command = Command::new("journalctl");
     command.args(["--quiet", "--no-pager", "--output=json", "--output-fields=MESSAGE"]).stdin(Stdio::null());
@@ -43,14 +49,29 @@ pub(super) fn read(unit: &str, is_user_unit: bool, after: Option<&str>, lines: u
     };
     let text = String::from_utf8_lossy(&output.stdout);
     let entries = text.lines().filter_map(|line| serde_json::from_str::<Entry>(line).ok());
-    let mut next = after.map_or_else(|| format_since(now), str::to_owned);
-    let line = |entry: Entry| {
-        next = entry.cursor;
-        let at = UNIX_EPOCH + Duration::from_micros(entry.micros.parse().unwrap_or_default());
-        Line { time: at, source: Source::Stdout, text: message(entry.message) }
-    };
-    let lines = entries.take(MAX_LINES.max(lines)).map(line).collect();
-    (lines, next)
+    let (lines, cursor) = select(entries.take(MAX_LINES.max(lines)), after.is_none(), max_bytes);
+    (lines, cursor.unwrap_or_else(|| after.map_or_else(|| format_since(now), str::to_owned)))
+}
+
+/// Returns the first lines that fit, or the last ones for a tail, and the cursor after them.
+fn select(entries: impl Iterator<Item = Entry>, is_tail: bool, max_bytes: u64) -> (Vec<Line>, Option<String>) {
+    let (mut lines, mut cursor, mut bytes) = (VecDeque::new(), None, 0);
+    for entry in entries {
+        let time = UNIX_EPOCH + Duration::from_micros(entry.micros.parse().unwrap_or_default());
+        let text = message(entry.message);
+        bytes += text.len() as u64;
+        if !is_tail && bytes > max_bytes && !lines.is_empty() {
+            break;
+        }
+        while bytes > max_bytes
+            && let Some(Line { text, .. }) = lines.pop_front()
+        {
+            bytes -= text.len() as u64;
+        }
+        lines.push_back(Line { time, source: Source::Stdout, text });
+        cursor = Some(entry.cursor);
+    }
+    (lines.into(), cursor)
 }
 
 fn error_line(reason: &str, at: SystemTime) -> Line {
@@ -77,5 +98,22 @@ fn message(message: Value) -> String {
             String::from_utf8_lossy(&bytes).into_owned()
         }
         _ => String::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_fit_their_limit_and_the_cursor_skips_none() {
+        let selected = |is_tail, max_bytes| {
+            let entry = |text: &str| Entry { cursor: text.into(), micros: "1".into(), message: text.into() };
+            let (lines, cursor) = select(["aa", "bb", "cc"].into_iter().map(entry), is_tail, max_bytes);
+            lines.into_iter().map(|line| line.text).chain(cursor).collect::<Vec<_>>()
+        };
+        assert_eq!(selected(false, 5), ["aa", "bb", "bb"]);
+        assert_eq!(selected(false, 1), ["aa", "aa"]);
+        assert_eq!(selected(true, 5), ["bb", "cc", "cc"]);
     }
 }

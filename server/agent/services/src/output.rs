@@ -76,7 +76,7 @@ impl Reader<'_> {
             let from = previous.map(|cursor| cursor.journal.as_str());
             // The bus of a user's own systemd, whose units have a journal of their own.
             let is_user_unit = self.env.bus.as_ref().is_some_and(|bus| bus.contains("/run/user/"));
-            let (lines, next) = journal::read(&unit, is_user_unit, from, line_count);
+            let (lines, next) = journal::read(&unit, is_user_unit, from, (line_count, self.max_bytes));
             chunk.lines.extend(lines);
             chunk.lines.sort_by_key(|line| line.time);
             next

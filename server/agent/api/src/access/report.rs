@@ -1,6 +1,6 @@
 //! Merges the access reports of all members, and drafts rules from them.
 
-use std::collections::{BTreeMap, btree_map::Entry};
+use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 
 use prost::Message;
 use quorate_agent_access::{
@@ -13,9 +13,13 @@ use quorate_proto::{store::v1::access_request::Kind as AccessRequestKind, v1::Ge
 
 use crate::shared::context::Context;
 
+/// Maximum number of rights that a draft adds, so that the report fits a message.
+const MAX_DRAFT_RIGHTS: usize = 2000;
+
 pub(super) async fn collect_reports(context: &Context) -> GetAccessReportResponse {
     let rules = context.gate.rules.get();
     let (mut merged, mut kinds, mut draft) = (GetAccessReportResponse::default(), BTreeMap::new(), rules.rules.clone());
+    let mut drafted = BTreeSet::new();
     let later = |a, b| {
         std::cmp::max_by_key(a, b, |time: &Option<prost_types::Timestamp>| time.map(|time| (time.seconds, time.nanos)))
     };
@@ -32,7 +36,10 @@ pub(super) async fn collect_reports(context: &Context) -> GetAccessReportRespons
         merged.since_time = later(merged.since_time, report.since_time);
         for calls in report.refused {
             let caller = calls.caller.clone().unwrap_or_default();
-            if let Some(right) = Need::parse_right(&calls.lacks) {
+            if drafted.len() >= MAX_DRAFT_RIGHTS {
+                merged.truncated = true;
+            } else if let Some(right) = Need::parse_right(&calls.lacks) {
+                drafted.insert([caller.account.clone(), caller.credential.clone(), calls.lacks.clone()]);
                 draft.add_draft_right(&caller.account, &caller.credential, right);
             }
             match kinds.entry([

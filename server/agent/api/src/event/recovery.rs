@@ -103,7 +103,8 @@ fn diff(before: &Recovery, now: &Recovery, is_first: bool) -> Vec<RecoveryChange
     changes.extend(gone.map(|(_, item)| Change::Gone((*item).clone())));
     let changed = new.iter().filter(|(key, item)| old.get(*key) != Some(*item));
     changes.extend(changed.map(|(_, item)| Change::Instance((*item).clone())));
-    let unplaced = now.unplaced.iter().filter(|instance| !before.unplaced.contains(instance));
+    let known: BTreeMap<_, _> = before.unplaced.iter().map(|item| ((&item.service, item.instance), item)).collect();
+    let unplaced = now.unplaced.iter().filter(|item| known.get(&(&item.service, item.instance)) != Some(item));
     changes.extend(unplaced.cloned().map(Change::Unplaced));
     let blocked = now.blocked.iter().filter(|service| !before.blocked.contains(service));
     changes.extend(blocked.cloned().map(Change::Blocked));

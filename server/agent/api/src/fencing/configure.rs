@@ -107,6 +107,7 @@ async fn warnings(context: &Context, config: &FenceConfig) -> Vec<String> {
         }
         warnings.extend(problems.into_iter().map(|problem| format!("device {}: {problem}", entry.name)));
     }
+    quorate_agent_runtime::details::fit_warnings(&mut warnings);
     warnings
 }
 

@@ -59,7 +59,9 @@ async fn sites(context: &Context) -> Result<Vec<Site>, ApiError> {
             .map(|latest| SiteReport { tickets: if has_tickets { latest.tickets } else { Vec::new() }, ..latest });
         Site { state: node.state, is_self: node.is_self, report, site_name: node.node_name }
     };
-    Ok(nodes.into_iter().map(site).collect())
+    let mut sites: Vec<Site> = nodes.into_iter().map(site).collect();
+    quorate_agent_runtime::details::fit_sites(&mut sites);
+    Ok(sites)
 }
 
 /// Refuses the departure of a site whose ticket is in maintenance. Its services would stop, and start nowhere else.

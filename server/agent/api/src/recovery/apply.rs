@@ -6,7 +6,7 @@ use std::{
 };
 
 use quorate_agent_definition as definition;
-use quorate_agent_runtime::consensus;
+use quorate_agent_runtime::{consensus, details::fit_warnings};
 use quorate_agent_services::metadata;
 use quorate_core::{
     database::{
@@ -109,6 +109,7 @@ impl RecoveryRpc {
                 self.prepare_rollbacks(catalog, &mut edits, request.dry_run).await?;
                 response.warnings.extend(edits.iter().filter_map(|edit| shrink_warning(catalog, &changed, edit)));
             }
+            fit_warnings(&mut response.warnings);
             let change = CatalogChange {
                 expected_revision: catalog.revision,
                 edits: edits.iter().map(consensus::edit_to_pb).collect(),

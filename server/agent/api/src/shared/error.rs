@@ -13,7 +13,6 @@ use quorate_core::{
 };
 use quorate_proto::{ERROR_DOMAIN, v1::ErrorReason};
 use tonic::{Code, Status};
-use tonic_types::{ErrorDetails, StatusExt};
 
 use super::{
     certainty,
@@ -457,8 +456,7 @@ impl From<ApiError> for Status {
         let (code, reason) = error.code_and_reason();
         let name = reason.as_str_name();
         let name = name.strip_prefix("ERROR_REASON_").unwrap_or(name);
-        let details = ErrorDetails::with_error_info(name, ERROR_DOMAIN, error.metadata());
-        Self::with_error_details(code, error.to_string(), details)
+        super::status::with_error_info(code, error.to_string(), (name, ERROR_DOMAIN), error.metadata())
     }
 }
 

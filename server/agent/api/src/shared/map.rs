@@ -12,6 +12,8 @@ use uuid::Uuid;
 
 /// Maximum number of causes in a summary.
 const MAX_SUMMARY_CAUSES: usize = 8;
+/// Maximum number of causes of a view that have observations.
+const MAX_OBSERVED_CAUSES: usize = 256;
 
 /// Converts a duration.
 #[must_use]
@@ -57,7 +59,7 @@ pub fn view(view: &ViewRecord, missed: bool) -> v1::View {
         parents: view.parents.iter().map(view_id).collect(),
         transition: Some(v1::Transition {
             summary: summary(&view.causes),
-            causes: view.causes.iter().map(cause).collect(),
+            causes: causes(&view.causes),
             settle_duration: Some(duration(view.settle)),
             prepare_duration: Some(duration(view.prepare)),
             attempts: view.attempts,
@@ -98,6 +100,13 @@ pub fn node_id(id: NodeId) -> String {
 #[must_use]
 pub fn boot_id(boot: Boot) -> String {
     Uuid::from_bytes(boot.id).to_string()
+}
+
+/// Converts the causes of a view. Only the first ones keep their observations, so that the view fits a message.
+fn causes(causes: &[Cause]) -> Vec<v1::Cause> {
+    let (first, rest) = causes.split_at(causes.len().min(MAX_OBSERVED_CAUSES));
+    let bare = |full: &Cause| cause(&Cause { sightings: Vec::new(), ..full.clone() });
+    first.iter().map(cause).chain(rest.iter().map(bare)).collect()
 }
 
 fn cause(cause: &Cause) -> v1::Cause {

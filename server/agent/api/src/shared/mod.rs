@@ -31,5 +31,6 @@ pub mod request;
 pub mod retry;
 mod role_changes;
 pub mod settings;
+mod status;
 mod values;
 pub mod watch;

@@ -101,7 +101,7 @@ impl fmt::Display for Obstacle {
             ),
             Self::Unfenced => f.write_str("lost, and the instance may still run there (see `quorate fence list`)"),
             Self::QuorumEnds => f.write_str("quorum ends when the leaving nodes are gone"),
-            Self::Label(key) => write!(f, "label {key} does not match"),
+            Self::Label(key) => write!(f, "label {key:.128} does not match"),
             Self::NoNetwork(network) => write!(f, "has no network {network}"),
             Self::NoCarrier(network) => write!(f, "network {network} has no carrier"),
             Self::CutOff(network) => write!(f, "network {network} reaches no other node"),

@@ -377,8 +377,9 @@ pub(super) fn placement_diff(
     for (slot, to) in added {
         changes.push(PlannedChange { slot: slot.clone(), from: None, to: Some(to.clone()), reason: String::new() });
     }
+    let changed: BTreeSet<Slot> = changes.iter().map(|change| change.slot.clone()).collect();
     for (slot, obstacles) in future.unplaced.iter().filter(|(slot, _)| !current.unplaced.contains_key(*slot)) {
-        if !changes.iter().any(|change| change.slot == *slot) {
+        if !changed.contains(slot) {
             let reason = obstacles_text(obstacles);
             changes.push(PlannedChange { slot: slot.clone(), from: None, to: None, reason });
         }
