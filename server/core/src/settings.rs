@@ -50,6 +50,8 @@ pub struct Settings {
     pub redial_max: Duration,
     /// How long the right to act lasts without a renewal (3 heartbeats to 60 s).
     pub lease: Duration,
+    /// Time that this node needs to kill an instance (25 to 250 ms): the [margin](LossTimes::margin) of its names.
+    pub kill_margin: Duration,
     /// How much longer than a lease a vote may be valid. A vote counts from a heartbeat that its receiver sent before,
     /// so it loses one round trip. This time is added.
     pub slack: Duration,
@@ -101,6 +103,7 @@ impl Settings {
             damping_max: Duration::from_secs(600),
             redial_max: Duration::from_secs(5),
             lease: Duration::from_millis(400),
+            kill_margin: LossTimes::LOCAL.margin,
             slack: Duration::from_millis(300),
             voter_grace: Duration::from_secs(60),
             limits: Limits::default(),
@@ -129,7 +132,8 @@ impl Settings {
     /// Returns how long services of this cluster may keep running after their right has expired.
     #[must_use]
     pub fn loss_times(&self) -> LossTimes {
-        self.seat.map_or(LossTimes::LOCAL, |_| LossTimes::of_sites(self.detect_timeout))
+        let local = LossTimes { margin: self.kill_margin, ..LossTimes::LOCAL };
+        self.seat.map_or(local, |_| LossTimes::of_sites(self.detect_timeout))
     }
 
     /// Checks every value and the relations between them.
@@ -150,6 +154,7 @@ impl Settings {
         check_range("damping_max", self.damping_max, self.damping_min, secs(3600))?;
         check_range("redial_max", self.redial_max, ms(100), secs(300))?;
         check_range("lease", self.lease, self.heartbeat * 3, secs(60))?;
+        check_range("kill_margin", self.kill_margin, ms(25), LossTimes::LOCAL.margin)?;
         check_range("voter_grace", self.voter_grace, *VOTER_GRACE_RANGE.start(), *VOTER_GRACE_RANGE.end())?;
         check_range("bootstrap_expect", self.profile.bootstrap_expect as usize, 0, MAX_VOTERS)?;
         check_range("labels", self.profile.labels.len(), 0, MAX_LABELS)?;
@@ -209,6 +214,11 @@ mod tests {
         );
         let slow = Settings { detect_timeout: Duration::from_secs(5), ..settings() };
         assert_eq!(slow.loss_times(), LossTimes::LOCAL);
+        let kill_margin = Duration::from_millis(75);
+        assert_eq!(
+            Settings { kill_margin, ..slow }.loss_times(),
+            LossTimes { margin: kill_margin, ..LossTimes::LOCAL }
+        );
     }
 
     #[test]

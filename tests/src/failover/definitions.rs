@@ -1,4 +1,4 @@
-//! The services in `services.toml` of the example `ip-failover`, as API messages.
+//! The services of the example `ip-failover` as API messages, and its quick settings.
 
 use std::path::Path;
 
@@ -34,6 +34,23 @@ pub fn definitions(interface: &str, tries: u32) -> Vec<v1::Service> {
         ..service("watcher", &["watcher.py", &address, interface])
     };
     vec![vip, web, watcher]
+}
+
+/// Returns the settings in `quorated-quick.toml`, as flags.
+#[must_use]
+pub fn quick_flags() -> Vec<String> {
+    let settings = include_str!("../../examples/ip-failover/quorated-quick.toml")
+        .lines()
+        .filter_map(|line| line.split_once(" = "));
+    settings.map(|(key, value)| format!("--{}={}", key.replace('_', "-"), value.trim_matches('"'))).collect()
+}
+
+/// Returns the services in `services-quick.toml`: only the address moves, and it goes as soon as its node loses quorum.
+#[must_use]
+pub fn quick_definitions(interface: &str, tries: u32) -> Vec<v1::Service> {
+    let [vip, _, watcher] = definitions(interface, tries).try_into().expect("there are three services");
+    let web = v1::Service { placement: watcher.placement, ..service("web", &["web.py", "0.0.0.0", &PORT.to_string()]) };
+    vec![v1::Service { grace: millis(0), loss_timeout: millis(50), ..vip }, web]
 }
 
 fn single() -> v1::Placement {

@@ -13,7 +13,7 @@ mod setup;
 mod web_client;
 
 pub use address_probe::AddressProbe;
-pub use definitions::{definitions, program};
+pub use definitions::{definitions, program, quick_definitions, quick_flags};
 pub use owner_log::{Overlap, OwnerLog, Span};
 pub use setup::{FailoverSetup, Fault, node_number};
 pub use web_client::WebClient;

@@ -3,7 +3,7 @@
 
 use std::{fmt, time::Instant};
 
-use quorate::v1::{Recovery, Service};
+use quorate::v1::{Recovery, Service, placement::Count};
 use rustix::process::Signal;
 
 use super::{ADDRESS, AddressProbe, PORT, WebClient, definitions};
@@ -26,6 +26,8 @@ pub struct FailoverSetup {
     visitor: WebClient,
     residence: AddressProbe,
     cluster: Cluster,
+    /// The number of services with a single instance. One more runs on every member.
+    singles: usize,
 }
 
 /// Fault of the node that has the address.
@@ -54,12 +56,10 @@ impl FailoverSetup {
         Self::launch(definitions("eth0", tries), &LONG_TIMEOUTS).await
     }
 
-    /// Like `start`, with other definitions of the services, and with the agents' default settings.
-    pub async fn with_services(services: Vec<Service>) -> Self {
-        Self::launch(services, &[]).await
-    }
-
-    async fn launch(services: Vec<Service>, flags: &[&str]) -> Self {
+    /// Like `start`, with these definitions and flags.
+    pub async fn launch(services: Vec<Service>, flags: &[&str]) -> Self {
+        let is_single = |service: &&Service| service.placement.iter().any(|at| at.count == Some(Count::Instances(1)));
+        let singles = services.iter().filter(is_single).count();
         let lab = Lab::new(NODES + 1, 1);
         let mut plan = Plan::inside(lab);
         plan.specs().truncate(NODES);
@@ -68,7 +68,7 @@ impl FailoverSetup {
         apply(cluster.agent("n1"), services).await.expect("the services can be applied");
         let probe = AddressProbe::start(cluster.lab(), NODES, ADDRESS);
         let client = WebClient::start(cluster.lab(), NODES + 1, ADDRESS, PORT);
-        let setup = Self { visitor: client, residence: probe, cluster };
+        let setup = Self { visitor: client, residence: probe, cluster, singles };
         setup.recovered(&["n1", "n2", "n3"]).await;
         setup.first_owner(None).await;
         setup
@@ -116,9 +116,8 @@ impl FailoverSetup {
 
     /// Waits until exactly these nodes take part, and recovery is complete.
     pub async fn recovered(&self, names: &[&str]) {
-        // The address, the web server, and a watcher on each node.
         let all = |recovery: &Recovery| match ready(recovery).values().map(Vec::len).sum::<usize>() {
-            count if count == 2 + names.len() => Ok(()),
+            count if count == self.singles + names.len() => Ok(()),
             _ => Err(format!("{:?}", recovery.instances)),
         };
         self.cluster.recovered(names, all).await;

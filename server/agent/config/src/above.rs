@@ -124,6 +124,7 @@ impl AboveDraft {
             quorum: self.quorum,
             labels: self.labels,
             timing: TimingDraft {
+                kill_margin: Some(Text(below.timing.kill_margin)),
                 priority: Some(Text(below.timing.priority)),
                 busy_poll: Some(Text(below.timing.busy_poll)),
                 ..self.timing
@@ -163,7 +164,7 @@ impl From<&Config> for AboveDraft {
             tls: AboveTlsDraft { peer: tls.peer },
             quorum,
             labels,
-            timing: TimingDraft { priority: None, busy_poll: None, ..timing },
+            timing: TimingDraft { kill_margin: None, priority: None, busy_poll: None, ..timing },
             limits: AboveLimitsDraft { history, max_nodes },
             coordination,
             above: config.above.as_deref().map(|above| Box::new(Self::from(above))),

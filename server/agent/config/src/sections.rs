@@ -53,6 +53,8 @@ section! {
         damping_max: Duration = core.damping_max;
         /// Longest pause between two attempts to reach an address [default: 5s]
         redial_max: Duration = core.redial_max;
+        /// Time that this machine needs to kill a service, for which a failover waits; 25ms to 250ms [default: 250ms]
+        kill_margin: Duration = core.kill_margin;
         /// Give heartbeats and consensus priority over other programs of this machine, where the system allows it: on or off
         /// [default: on]
         priority: bool = true;
@@ -136,6 +138,7 @@ impl Config {
             damping_min: timing.damping_min,
             damping_max: timing.damping_max,
             redial_max: timing.redial_max,
+            kill_margin: timing.kill_margin,
             lease: self.quorum.lease,
             voter_grace: self.quorum.voter_grace,
             profile: Arc::new(self.profile()),

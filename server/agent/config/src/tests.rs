@@ -301,6 +301,7 @@ fn every_flag_reaches_its_key() {
         "--damping-min=19s",
         "--damping-max=20s",
         "--redial-max=21s",
+        "--kill-margin=100ms",
         "--priority=off",
         "--busy-poll=on",
         "--history=22",
@@ -396,6 +397,7 @@ leave_timeout = "18s"
 damping_min = "19s"
 damping_max = "20s"
 redial_max = "21s"
+kill_margin = "100ms"
 priority = "off"
 busy_poll = "on"
 

@@ -154,8 +154,8 @@ impl Supervisor {
         let (rights, rights_rx) = watch::channel(Rights::default());
         let (epoch, epoch_rx) = watch::channel(None);
         let (events_tx, events) = mpsc::channel(MAX_QUEUED_EVENTS + inherited.len());
-        // Half of the processors are left to heartbeats, and to running services.
-        let start_slots = std::thread::available_parallelism().map_or(1, |count| count.get().div_ceil(2));
+        // A start waits for other processes half of its time, so this leaves processors to heartbeats and running services.
+        let start_slots = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let (units, start_slots) = (HashMap::new(), Arc::new(Semaphore::new(start_slots)));
         let (fence_work, (results, fence_events)) = (watch::Sender::default(), mpsc::channel(MAX_QUEUED_EVENTS));
         let allows_root = env.users.as_ref().is_none_or(|users| users.iter().any(|user| user == "root"));
