@@ -47,7 +47,7 @@ fix: stubs page ## Formats all code, regenerates files, and applies the safe fix
 	cargo fmt --all
 	cargo update --workspace --manifest-path server/fuzz/Cargo.toml
 	cd sdk-bindings/python && .venv/bin/ruff check --quiet --fix . && .venv/bin/ruff format --quiet .
-	gofmt -w sdk-bindings/go tests/histories tests/etcd/judges
+	gofmt -w sdk-bindings/go tests/histories tests/etcd/judges tests/benchmark/clients/go
 	npm --prefix $(TYPESCRIPT) run --silent fix
 	cd sdk-bindings/java && mvn --quiet --batch-mode spotless:apply
 
@@ -65,10 +65,12 @@ tools: check-tools ## Installs buf and the tools of the SDKs, as pinned
 
 ##@ Measure and explore
 
-bench: ## Benchmarks beside other systems (root; an hour); ARGS=--quick
-	@.ci/need root
-	$(if $(findstring --no-peers,$(ARGS)),,.ci/need corosync etcd keepalived pacemaker serf zookeeper || echo The benchmarks leave these out.)
-	cargo run --locked --release -p quorate-benchmark --bin quorate-benchmark -- --out $(TARGET)/benchmark $(ARGS)
+bench: $(if $(PROGRAMS),,static-programs) ## Benchmarks the programs of a release beside other systems (root; two hours); ARGS=--quick, PROGRAMS=DIR
+	@.ci/need root go-1.26 python-clients
+	$(if $(findstring --no-peers,$(ARGS)),,.ci/need corosync etcd etcd-3.7 keepalived pacemaker serf zookeeper || echo The benchmarks leave these out.)
+	PATH=$(abspath .tools/etcd-3.7):$$PATH QUORATE_BENCHMARK_PYTHON=$(abspath .tools/python-clients/bin/python) \
+	  QUORATE_TEST_PROGRAMS=$(abspath $(or $(PROGRAMS),$(TARGET)/$(MUSL)/dist)) \
+	  cargo run --locked --release -p quorate-benchmark --bin quorate-benchmark -- --out $(TARGET)/benchmark $(ARGS)
 
 bench-sdks: tools ## Measures each SDK beside the bare stub of its language; ARGS=--write
 	cargo build --locked --release -p quorate-agent -p quorate-cli

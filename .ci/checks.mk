@@ -166,8 +166,9 @@ protoc:
 scripts: venv
 	needs python cargo-deny
 	PATH=$(VENV)/bin:$$PATH
-	ruff check --quiet --config sdk-bindings/python/pyproject.toml --ignore T201 tests/etcd/programs{,/check} tests/examples/postgres tests/kubernetes tests/machines tests/monitoring tests/pages $(RELEASE)
+	ruff check --quiet --config sdk-bindings/python/pyproject.toml --ignore T201 tests/benchmark/clients/python tests/etcd/programs{,/check} tests/examples/postgres tests/kubernetes tests/machines tests/monitoring tests/pages $(RELEASE)
 	(cd tests/etcd/programs && mypy --strict check *.py)
+	(cd tests/benchmark/clients/python && MYPYPATH=$(abspath sdk-bindings/python/src) mypy --strict --follow-imports=silent driver.py)
 	(cd tests/kubernetes && mypy --strict check *.py)
 	(cd tests/examples/postgres && mypy --strict *.py)
 	(cd tests/machines && mypy --strict *.py)
@@ -316,6 +317,10 @@ histories: programs $(SDKS:%=build-%)
 etcd-lint:
 	needs go-1.26
 	tests/etcd/judges/check $(BIN) lint
+	cd tests/benchmark/clients/go
+	diff <(gofmt -l .) /dev/null
+	go mod tidy -diff
+	go vet .
 
 $(JUDGES:%=etcd-%): etcd-%: programs
 	needs go-1.26
@@ -330,7 +335,8 @@ upgrade: programs
 	QUORATE_PREVIOUS_PROGRAMS=$$folders $(NEXTEST) $(CRATES) --profile upgrade $(ARGS)
 
 benchmarks: programs
-	needs cargo-nextest root
+	needs cargo-nextest root go-1.26 python-clients
+	export QUORATE_BENCHMARK_PYTHON=$(abspath .tools/python-clients/bin/python)
 	$(NEXTEST) --locked --workspace --profile benchmarks
 
 monitoring: programs

@@ -3,15 +3,15 @@
 use std::{path::PathBuf, time::Duration};
 
 use anyhow::ensure;
-use clap::Parser;
+use clap::{Parser, ValueEnum};
+
+use crate::clients::Language;
 
 /// Maximum number of members in one network of a `Lab`.
 const MAX_MEMBERS: usize = 200;
 
-/// Measures how long members of Quorate, Corosync and Serf take to agree and to notice failures, what they cost while
-/// idle, how long Quorate is without quorum after a fault, how fast its database and etcd take writes, how long nobody
-/// answers at an address that moves, and how long services are gone whose node or site is killed. Needs root and network namespaces.
-/// `make bench` installs the peers.
+/// Measures Quorate beside other systems, and writes a report for each part. Needs root and network namespaces.
+/// `make bench` installs the other systems.
 #[derive(Debug, Parser)]
 #[command(name = "quorate-benchmark", args_override_self = true)]
 pub(crate) struct Args {
@@ -24,11 +24,12 @@ pub(crate) struct Args {
     /// Most runs of each fault at each size [default: 7; with --quick: 2]. Fewer are done when they take long.
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..))]
     runs: Option<u8>,
-    /// Measures only this: views, beside Corosync and Serf; quorum and the cluster database, beside etcd; locks, names,
-    /// barriers and watches, beside etcd and ZooKeeper; a virtual address that moves, beside keepalived; services whose
-    /// node is killed; or services whose site is lost, beside Pacemaker.
-    #[arg(long)]
-    only: Option<Part>,
+    /// Parts to measure, separated by commas [default: all but values and stability].
+    #[arg(long, value_delimiter = ',')]
+    only: Vec<Part>,
+    /// Languages of the part "clients", separated by commas [default: all].
+    #[arg(long, value_delimiter = ',')]
+    languages: Vec<Language>,
     /// Leaves Corosync, Serf, etcd, ZooKeeper, keepalived and Pacemaker out.
     #[arg(long)]
     no_peers: bool,
@@ -38,17 +39,20 @@ pub(crate) struct Args {
     /// Serves as the floor of gRPC is measured by: the benchmark starts itself so.
     #[arg(long, hide = true)]
     pub(crate) serve_floor: bool,
+    /// Runs as the driver of the Rust clients: the benchmark starts itself so.
+    #[arg(long, hide = true)]
+    pub(crate) drive: bool,
 }
 
 /// The measurements that can run separately.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Part {
     /// Views, and what members cost.
     Membership,
-    /// Quorum after a fault, durable writes, and what members with quorum cost.
+    /// Quorum after a fault, and what members with quorum cost.
     Quorum,
-    /// The same without the faults.
-    Writes,
+    /// Writes, reads, locks and watches from Go, Python and Rust.
+    Clients,
     /// The cost of a million durable values.
     Values,
     /// Locks, names, barriers and watches.
@@ -57,15 +61,14 @@ pub(crate) enum Part {
     Access,
     /// A virtual address that moves.
     Failover,
+    /// An hour under load with the quick settings for failover.
+    Stability,
+    /// Ten times the values, watchers, sessions and services.
+    Growth,
     /// Services whose node is killed.
     Recovery,
     /// Services whose site is lost.
     Sites,
-}
-
-impl Part {
-    const ALL: [Self; 7] =
-        [Self::Membership, Self::Quorum, Self::Coordination, Self::Access, Self::Failover, Self::Recovery, Self::Sites];
 }
 
 /// The measurements to run, and their sizes.
@@ -91,8 +94,8 @@ pub(crate) struct Plan {
     pub(crate) quorate_sizes: Vec<usize>,
     /// Duration of an idle measurement.
     pub(crate) idle_window: Duration,
-    /// Duration of a write measurement.
-    pub(crate) write_duration: Duration,
+    /// Languages of the clients.
+    pub(crate) languages: Vec<Language>,
     /// Numbers of durable values whose cost is measured.
     pub(crate) value_counts: Vec<usize>,
     /// The parts that are measured.
@@ -110,6 +113,8 @@ impl Args {
         }
         let (quick, seconds) = (self.quick, Duration::from_secs);
         let sizes_or = |default: Vec<usize>| if self.sizes.is_empty() { default } else { self.sizes.clone() };
+        let usual_parts =
+            Part::value_variants().iter().copied().filter(|part| !matches!(part, Part::Values | Part::Stability));
         Ok(Plan {
             sizes: sizes_or(if quick { vec![3, 5] } else { vec![3, 5, 16, 32, 64] }),
             idle_sizes: sizes_or(if quick { vec![3] } else { vec![3, 16, 64] }),
@@ -121,9 +126,9 @@ impl Args {
             peer_budget: seconds(if quick { 180 } else { 25 * 60 }),
             quorate_sizes: if quick { vec![3] } else { vec![3, 9] },
             idle_window: seconds(if quick { 3 } else { 15 }),
-            write_duration: seconds(if quick { 1 } else { 3 }),
+            languages: if self.languages.is_empty() { Language::value_variants().to_vec() } else { self.languages },
             value_counts: if quick { vec![10_000, 100_000] } else { vec![100_000, 1_000_000] },
-            parts: self.only.map_or(Part::ALL.to_vec(), |part| vec![part]),
+            parts: if self.only.is_empty() { usual_parts.collect() } else { self.only },
         })
     }
 }

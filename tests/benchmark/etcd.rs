@@ -50,10 +50,17 @@ impl Api {
     }
 
     /// Reads a key linearizably, which is etcd's default. A member cannot do that without a majority.
-    pub(crate) async fn read(&mut self, key: &str) -> Result<(), Status> {
-        self.call::<_, Empty>("/etcdserverpb.KV/Range", KeyRange { key: key.into(), range_end: Vec::new() })
-            .await
-            .map(drop)
+    pub(crate) async fn read(&mut self, key: &str) -> Result<Option<Vec<u8>>, Status> {
+        Ok(self.range(KeyRange { key: key.into(), range_end: Vec::new() }).await?.pop().map(|found| found.value))
+    }
+
+    /// Reads all keys with a prefix linearizably.
+    pub(crate) async fn list(&mut self, prefix: &str) -> Result<Vec<KeyValue>, Status> {
+        self.range(KeyRange::prefix(prefix)).await
+    }
+
+    async fn range(&mut self, range: KeyRange) -> Result<Vec<KeyValue>, Status> {
+        self.call("/etcdserverpb.KV/Range", range).await.map(|response: RangeResponse| response.kvs)
     }
 
     async fn status(&mut self) -> Result<StatusResponse, Status> {
@@ -115,6 +122,32 @@ struct KeyRange {
     key: Vec<u8>,
     #[prost(bytes = "vec", tag = "2")]
     range_end: Vec<u8>,
+}
+
+impl KeyRange {
+    fn prefix(prefix: &str) -> Self {
+        let mut range_end = prefix.as_bytes().to_vec();
+        if let Some(last) = range_end.last_mut() {
+            *last += 1;
+        }
+        Self { key: prefix.into(), range_end }
+    }
+}
+
+/// `etcdserverpb.RangeResponse`.
+#[derive(Clone, PartialEq, prost::Message)]
+struct RangeResponse {
+    #[prost(message, repeated, tag = "2")]
+    kvs: Vec<KeyValue>,
+}
+
+/// `mvccpb.KeyValue`.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct KeyValue {
+    #[prost(bytes = "vec", tag = "1")]
+    key: Vec<u8>,
+    #[prost(bytes = "vec", tag = "5")]
+    value: Vec<u8>,
 }
 
 /// `etcdserverpb.StatusRequest`; also stands for responses whose content is ignored.

@@ -60,10 +60,14 @@ fn read_all_counters(group: &dyn Group) -> Result<Vec<Counters>, String> {
 }
 
 fn read_counters(pid: u32) -> Option<Counters> {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     let interfaces = fs::read_to_string(format!("/proc/{pid}/net/dev")).ok()?;
     let (packets, bytes) = parse_sent(&interfaces)?;
-    Some(Counters { processor: parse_cpu_time(&stat)?, memory: resident_bytes(pid)?, packets, bytes })
+    Some(Counters { processor: processor_seconds(pid)?, memory: resident_bytes(pid)?, packets, bytes })
+}
+
+/// Returns the processor time that a process has used, in seconds.
+pub(crate) fn processor_seconds(pid: u32) -> Option<f64> {
+    parse_cpu_time(&fs::read_to_string(format!("/proc/{pid}/stat")).ok()?)
 }
 
 /// Parses the user and kernel processor time, in seconds. The name in the second field may contain any character, and

@@ -1,16 +1,18 @@
 //! Benchmarks of Quorate. Membership (failure detection, agreement, idle cost) is compared with Corosync and Serf;
-//! quorum and the cluster database with etcd; locks, names, barriers and watches with etcd and ZooKeeper; virtual IP
-//! failover with keepalived. Further parts measure the downtime of services whose node or site is lost.
+//! quorum and the requests of programs with etcd; locks, names, barriers and watches with etcd and ZooKeeper; virtual IP
+//! failover with keepalived. Further parts measure growth, and the downtime of services whose node or site is lost.
 //!
 //! ```text
 //!   args --> measure: for each size and system, runs until there are enough or the time is up
 //!              run: a fresh group that forms, then one fault or an idle window
 //!                systems/: quorate (event streams), corosync and serf (their own lines), all in a `Lab`
 //!                  member_counts: the view sizes that each member saw, and when
-//!        --> figures --> report (Markdown, every run), plots (SVG), aims
-//!   args --> quorum: time without quorum, writes, cost while idle, with a report of its own
+//!        --> figures --> report (Markdown, every run), plots (SVG)
+//!   args --> quorum: time without quorum, cost while idle, with a report of its own
+//!   args --> clients: requests from Go, Python and Rust, with a report of its own
 //!   args --> coordination: latencies of clients, with a report of its own
 //!   args --> failover: an address that moves, with a report of its own
+//!   args --> growth: ten times the values, watchers, sessions and services, with a report of its own
 //!   args --> recovery: services whose node is killed, with a report of its own
 //!   args --> sites: services whose site is lost, with a report of its own
 //! ```
@@ -19,12 +21,13 @@
 //! not a `cargo bench` of many short rounds, because one round takes seconds and needs root. Run it with `make bench`.
 
 mod access;
-mod aims;
 mod args;
+mod clients;
 mod coordination;
 mod etcd;
 mod failover;
 mod figures;
+mod growth;
 mod idle;
 mod machine;
 mod measure;
@@ -57,6 +60,9 @@ fn main() -> anyhow::Result<()> {
     if args.serve_floor {
         return Builder::new_multi_thread().enable_all().build()?.block_on(coordination::serve_baseline());
     }
+    if args.drive {
+        return Builder::new_multi_thread().enable_all().build()?.block_on(clients::drive());
+    }
     let plan = args.plan()?;
     std::fs::create_dir_all(&plan.out)?;
     let machine = Machine::inspect();
@@ -71,11 +77,14 @@ fn main() -> anyhow::Result<()> {
         let text = runtime.enable_all().build()?.block_on(async {
             match part {
                 Part::Membership => membership(&plan, &machine).await,
-                Part::Quorum | Part::Writes => quorum::measure(&plan, &machine, part == &Part::Quorum).await,
+                Part::Quorum => quorum::measure(&plan, &machine).await,
+                Part::Clients => clients::measure(&plan, &machine).await,
                 Part::Values => values::measure(&plan, &machine).await,
                 Part::Coordination => coordination::measure(&plan, &machine).await,
                 Part::Access => access::measure(&plan, &machine).await,
                 Part::Failover => failover::measure(&plan, &machine).await,
+                Part::Stability => failover::stability::measure(&plan, &machine).await,
+                Part::Growth => growth::measure(&plan, &machine).await,
                 Part::Recovery => recovery::measure(&plan, &machine).await,
                 Part::Sites => sites::measure(&plan, &machine).await,
             }

@@ -5,7 +5,6 @@ use std::{fmt::Write, fs, io};
 use comfy_table::{ContentArrangement, Table, presets::ASCII_MARKDOWN};
 
 use crate::{
-    aims,
     args::Plan,
     figures::{Figures, Time},
     idle::IdleCost,
@@ -24,7 +23,6 @@ pub(crate) fn write(plan: &Plan, machine: &Machine, figures: &Figures) -> io::Re
     let [kill, cut] = [Fault::Kill, Fault::Cut].map(Time::Detect);
     let plots = PLOTS.map(|plot| format!("[{plot}]({plot})")).join(", ");
     Report::new("Views beside Corosync and Serf", machine)
-        .aims(aims::evaluate(figures))
         .section("kill -9 of a member, until all survivors see the new membership", times(figures, kill))
         .section("A member falls silent, until all survivors see the new membership", times(figures, cut))
         .section("Started together, until all see all", times(figures, Time::Form))
@@ -49,13 +47,6 @@ impl Report {
     pub(crate) fn machine(self, machine: &Machine) -> Self {
         let rows = machine.facts.iter().map(|(label, value)| vec![(*label).into(), value.clone()]);
         self.section("The machine", table(&["", ""], rows))
-    }
-
-    pub(crate) fn aims(self, aims: Vec<aims::Aim>) -> Self {
-        let row = |aim: aims::Aim| {
-            vec![aim.description.into(), aim.measured.clone().unwrap_or_default(), aim.verdict().into()]
-        };
-        self.section("Aims", table(&["aim", "seen", "verdict"], aims.into_iter().map(row)))
     }
 
     /// Lists the failed and skipped measurements.

@@ -1,4 +1,4 @@
-//! Summary statistics: minimum, median and maximum.
+//! Summary statistics: minimum, median, maximum and quantiles.
 
 /// Minimum, median and maximum of some values.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -20,6 +20,13 @@ impl Spread {
         let (below, above) = (sorted[(sorted.len() - 1) / 2], sorted[sorted.len() / 2]);
         Some(Self { min, median: (below + above) / 2.0, max })
     }
+}
+
+/// Returns the value at `share` of the sorted values; 0.5 is the median.
+pub(crate) fn quantile(values: impl IntoIterator<Item = f64>, share: f64) -> Option<f64> {
+    let mut sorted: Vec<f64> = values.into_iter().collect();
+    sorted.sort_by(f64::total_cmp);
+    sorted.get((share * sorted.len().checked_sub(1)? as f64).round() as usize).copied()
 }
 
 #[cfg(test)]

@@ -54,13 +54,13 @@ pub(super) async fn measure(count: usize) -> Result<[Vec<f64>; 2], String> {
 }
 
 /// Process of the echo server. It runs until this value is dropped or the benchmark ends.
-pub(crate) struct BareServer {
+struct BareServer {
     _process: Process,
-    pub(crate) address: String,
+    address: String,
 }
 
 impl BareServer {
-    pub(crate) fn start() -> Result<Self, String> {
+    fn start() -> Result<Self, String> {
         let program = std::env::current_exe().map_err(|error| error.to_string())?;
         let mut command = Command::new(program);
         let child = command.arg("--serve-floor").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();

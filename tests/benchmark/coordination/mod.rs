@@ -4,7 +4,7 @@
 //!   mod --> baseline: gRPC alone
 //!       --> group: three members of Quorate or etcd, and clients --> rounds: a loop for each operation
 //!       --> zookeeper: the same by a program in Python
-//!       --> report (Markdown, every sample), plots (SVG), aims
+//!       --> report (Markdown, every sample), plots (SVG)
 //! ```
 
 mod baseline;
@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
 
-pub(crate) use baseline::{BareServer, serve as serve_baseline};
+pub(crate) use baseline::serve as serve_baseline;
 
 use self::{
     group::Group,

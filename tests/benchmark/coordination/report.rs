@@ -8,7 +8,6 @@ use super::{
     plots,
 };
 use crate::{
-    aims::Aim,
     args::Plan,
     machine::Machine,
     report::{Report, ratio, table},
@@ -22,7 +21,6 @@ pub(super) fn write(plan: &Plan, machine: &Machine, findings: &Findings, notes: 
         findings.operations().into_iter().map(plots::file_name).map(|name| format!("[{name}]({name})")).collect();
     let method = format!("{METHOD}\nPlots: {}. Every time", plots.join(", "));
     Report::new("Locks, names, barriers and watches, beside etcd and ZooKeeper", machine)
-        .aims(findings.aims())
         .section(
             "Medians and p99, in milliseconds; in brackets how many times as long the others took",
             findings.table(),
@@ -49,33 +47,6 @@ impl Findings {
     /// Returns the ratio of another system's median time to Quorate's.
     fn slowdown(&self, other: System, op: Operation) -> Option<f64> {
         Some(self.median(other, op)? / self.median(System::Quorate, op)?)
-    }
-
-    fn aims(&self) -> Vec<Aim> {
-        let ours = |op| self.median(System::Quorate, op);
-        let rate = |system| self.measurement(system, Operation::Lock(64))?.per_second;
-        let trips = ours(Operation::Lock(1)).zip(ours(Operation::Stream)).map(|(lock, trip)| lock / trip);
-        let rates = rate(System::Quorate).zip(rate(System::Etcd)).map(|(ours, theirs)| ours / theirs);
-        let many = ours(Operation::LockInClusterOf(super::LARGE_CLUSTER))
-            .zip(ours(Operation::Lock(1)))
-            .map(|(many, few)| many / few);
-        let etcd_lock = self.slowdown(System::Etcd, Operation::Lock(1));
-        let etcd_barrier = self.slowdown(System::Etcd, Operation::DoubleBarrier(3));
-        let zookeeper_barrier = self.slowdown(System::ZooKeeper, Operation::DoubleBarrier(3));
-        let etcd_fan_out = self.slowdown(System::Etcd, Operation::FanOut(1000));
-        let times = |value: f64| format!("{value:.1} times");
-        let millis = |value: f64| format!("{:.2} ms", 1e3 * value);
-        vec![
-            Aim::new("lock and unlock: etcd takes 6 times as long", etcd_lock, times, |v| v >= 6.0),
-            Aim::new("no longer than 6 bare round trips on a stream", trips, |v| format!("{v:.1}"), |v| v <= 6.0),
-            Aim::new("64 clients: 8 times as many locks a second as etcd", rates, times, |v| v >= 8.0),
-            Aim::new("hand-off: below 1 ms", ours(Operation::HandOff(250)), millis, |v| v < 1e-3),
-            Aim::new("double barrier of 3: etcd takes 5 times as long", etcd_barrier, times, |v| v >= 5.0),
-            Aim::new("double barrier of 3: ZooKeeper takes 30 times as long", zookeeper_barrier, times, |v| v >= 30.0),
-            Aim::new("last of 1,000 watchers: below 10 ms", ours(Operation::FanOut(1000)), millis, |v| v < 10e-3),
-            Aim::new("last of 1,000 watchers: etcd takes 1.5 times as long", etcd_fan_out, times, |v| v >= 1.5),
-            Aim::new("a lock among 32 members: at most twice one among 3", many, times, |v| v <= 2.0),
-        ]
     }
 
     fn table(&self) -> String {

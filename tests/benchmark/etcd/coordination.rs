@@ -4,7 +4,7 @@ use futures_util::{StreamExt, stream};
 use tonic::{Request, Status, Streaming, codegen::http::uri::PathAndQuery};
 use tonic_prost::ProstCodec;
 
-use super::{Api, Compare, Empty, KeyRange, PutRequest, RequestOp, TxnRequest};
+use super::{Api, Compare, Empty, KeyRange, KeyValue, PutRequest, RequestOp, TxnRequest};
 
 impl Api {
     /// Takes a lease for `seconds`.
@@ -52,11 +52,7 @@ impl Api {
     /// Watches all keys that begin with `prefix`, from now on.
     pub(crate) async fn watch(&mut self, prefix: &str) -> Result<Watch, Status> {
         self.0.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
-        let mut range_end = prefix.as_bytes().to_vec();
-        if let Some(last) = range_end.last_mut() {
-            *last += 1;
-        }
-        let create = WatchRequest { create: Some(KeyRange { key: prefix.into(), range_end }) };
+        let create = WatchRequest { create: Some(KeyRange::prefix(prefix)) };
         // The stream of requests must stay open.
         let requests = stream::iter([create]).chain(stream::pending());
         let path = PathAndQuery::from_static("/etcdserverpb.Watch/Watch");
@@ -149,11 +145,4 @@ struct Event {
     kind: i32,
     #[prost(message, optional, tag = "2")]
     kv: Option<KeyValue>,
-}
-
-/// `mvccpb.KeyValue`.
-#[derive(Clone, PartialEq, prost::Message)]
-struct KeyValue {
-    #[prost(bytes = "vec", tag = "1")]
-    key: Vec<u8>,
 }

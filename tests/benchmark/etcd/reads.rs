@@ -53,7 +53,7 @@ impl Readers {
 
 async fn read(mut api: Api, gap: Arc<Mutex<Gap>>) {
     loop {
-        if let Ok(Ok(())) = timeout(READ_TIMEOUT, api.read("quorum")).await {
+        if let Ok(Ok(_)) = timeout(READ_TIMEOUT, api.read("quorum")).await {
             let mut gap = gap.lock().unwrap_or_else(PoisonError::into_inner);
             gap.longest = gap.longest.max(gap.last.elapsed());
             gap.last = Instant::now();

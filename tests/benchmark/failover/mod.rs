@@ -10,6 +10,7 @@
 mod keepalived;
 mod quorate;
 mod report;
+pub(crate) mod stability;
 
 use std::{fmt, time::Duration};
 
@@ -33,7 +34,7 @@ const FAULTS: [Fault; 3] = [Fault::AllKilled, Fault::Cut, Fault::AgentKilled];
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum System {
     Quorate,
-    /// Quorate with services that end as soon as their node has lost quorum.
+    /// Quorate with the quick settings of the example.
     QuorateQuick,
     Keepalived,
     /// keepalived with ten advertisements per second.

@@ -1,23 +1,17 @@
-//! Benchmark of quorum: the time without quorum after a fault and the write rate of the cluster database, both compared
-//! with etcd, and the idle cost of agents with quorum.
+//! Benchmark of quorum: the time without quorum after a fault, compared with etcd, and the idle cost of agents with quorum.
 //!
 //! ```text
 //!   mod --> loss: one fault in a fresh cluster, under a probe     etcd: likewise, under readers
-//!       --> writes: clients that write all the time               etcd: puts
 //!       --> idle: as for membership
-//!       --> report (Markdown, every round), aims
+//!       --> report (Markdown, every round)
 //! ```
 
 mod loss;
 mod report;
-mod writes;
 
 use tokio::time::sleep;
 
-use self::{
-    loss::{Case, EtcdGap, Loss},
-    writes::{Load, Rate, Store},
-};
+use self::loss::{Case, EtcdGap, Loss};
 use crate::{
     args::Plan,
     idle::{self, IdleCost},
@@ -29,33 +23,27 @@ use crate::{
 
 /// Maximum number of rounds over all faults. Each round takes three minutes.
 const MAX_FAULT_ROUNDS: usize = 5;
-/// Maximum number of write rounds. Each round is long enough to give a similar result.
-const MAX_WRITE_ROUNDS: usize = 5;
 
 /// All results of the benchmark.
 #[derive(Debug, Default)]
 struct Findings {
     losses: Vec<Loss>,
     gaps: Vec<EtcdGap>,
-    rates: Vec<Rate>,
     /// Number of members, whether they have quorum, and their idle cost.
     idle: Vec<(usize, bool, IdleCost)>,
 }
 
-/// Runs the benchmark, with the faults only if `faults` is set, and returns the report.
+/// Runs the benchmark, and returns the report.
 ///
 /// # Errors
 /// When the report cannot be written.
-pub(crate) async fn measure(plan: &Plan, machine: &Machine, faults: bool) -> anyhow::Result<String> {
+pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> anyhow::Result<String> {
     let with_etcd = plan.peers && is_in_path("etcd");
     let mut run = Run { plan, with_etcd, progress: Progress::start(), findings: Findings::default() };
     if plan.peers && !run.with_etcd {
-        run.progress.fail("etcd is not installed and was not measured (Debian package etcd-server)".into());
+        run.progress.fail("etcd is not installed and was not measured".into());
     }
-    if faults {
-        run.losses().await;
-    }
-    run.writes().await;
+    run.losses().await;
     run.idle().await;
     Ok(report::write(plan, machine, &run.findings, &run.progress.notes)?)
 }
@@ -78,24 +66,6 @@ impl Run<'_> {
                 self.findings.losses.extend(self.progress.record(&case.to_string(), round).await);
                 if self.with_etcd {
                     self.findings.gaps.extend(self.progress.record(&format!("etcd, {case}"), loss::etcd(case)).await);
-                }
-            }
-        }
-    }
-
-    async fn writes(&mut self) {
-        let stores: &[Store] = if self.with_etcd { &Store::ALL } else { &[Store::Quorate] };
-        for _ in 0..self.plan.runs.min(MAX_WRITE_ROUNDS) {
-            let mut groups = Vec::new();
-            for &store in stores {
-                groups.extend(self.progress.attempt(&format!("writes to {store}"), writes::Group::start(store)).await);
-            }
-            sleep(SETTLE_TIME).await;
-            // The systems take turns at each load, because the speed of a virtual machine changes within seconds.
-            for load in Load::ALL {
-                for group in &groups {
-                    let work = group.measure(load, self.plan.write_duration);
-                    self.findings.rates.extend(self.progress.record(&format!("writes to {}", group.store), work).await);
                 }
             }
         }

@@ -2,8 +2,6 @@
 
 use std::{fmt::Write, io};
 
-use quorate_core::types::service::LossTimes;
-
 use super::{Case, Findings, Round};
 use crate::{
     args::Plan,
@@ -13,8 +11,6 @@ use crate::{
 };
 
 const METHOD: &str = include_str!("how.md");
-/// Seconds for which the name of a lost instance is kept: the default `grace` and `loss_timeout`, plus the margin.
-const NAME_RETENTION: f64 = 0.5 + 0.5 + LossTimes::LOCAL.margin.as_millis() as f64 / 1e3;
 
 /// Writes `recovery.md` and `recovery.csv`, and returns the former.
 pub(super) fn write(plan: &Plan, machine: &Machine, findings: &Findings, notes: &[String]) -> io::Result<String> {
@@ -31,23 +27,12 @@ impl Findings {
     }
 
     fn phases(&self) -> String {
-        let retention = format!("of it names are kept for {NAME_RETENTION:.2}");
-        let head = ["services", "rounds", "detection", "view", "quorum", "recovery", &retention, "start", "total"];
+        let head = ["services", "rounds", "detection", "view", "quorum", "recovery", "start", "total"];
         let rows = Case::ALL.into_iter().filter_map(|case| {
-            let median = |value: fn(&Round) -> f64| Some(self.spread(case, value)?.median);
-            let phase = |number: usize| Some(self.spread(case, |round| round.times.phases()[number])?.median);
-            let values = [
-                phase(0)?,
-                phase(1)?,
-                phase(2)?,
-                phase(3)?,
-                phase(3)? - NAME_RETENTION,
-                phase(4)?,
-                median(|r| r.times.ready)?,
-            ];
-            let [before @ .., rest, start, total] = values.map(|value| format!("{value:.3}"));
-            let rest = format!("and then {rest}");
-            Some([self.heading(case).into(), before.into(), vec![rest, start, total]].concat())
+            let total = self.spread(case, |round| round.times.ready)?;
+            let phases = (0..5).filter_map(|phase| self.spread(case, |round| round.times.phases()[phase]));
+            let cells = phases.chain([total]).map(|spread| format!("{:.3}", spread.median));
+            Some(self.heading(case).into_iter().chain(cells).collect())
         });
         table(&head, rows)
     }
@@ -119,8 +104,8 @@ mod tests {
             lines[2].split('|').map(|cell| cell.trim().to_owned()).collect()
         };
         let phases = line(&findings.phases());
-        let expected = ["10, independent", "2", "0.050", "0.050", "0.300", "1.350", "and then 0.100", "0.500", "2.250"];
-        assert_eq!(phases[1..10], expected);
+        let expected = ["10, independent", "2", "0.050", "0.050", "0.300", "1.350", "0.500", "2.250"];
+        assert_eq!(phases[1..9], expected);
         let totals = line(&findings.totals());
         assert_eq!(totals[1..9], ["10, independent", "2", "2.000", "2.250", "2.500", "2.500", "2.000", "1.900"]);
         assert!(findings.csv().ends_with("10,1,true,0.050000,0.100000,0.400000,0.410000,1.750000,2.500000,1.900000\n"));

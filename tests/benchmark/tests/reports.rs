@@ -14,8 +14,6 @@ fn quick_run_writes_membership_report() {
     assert_eq!(rows, 4, "one row each for kill -9, silence, forming and idle:\n{report}\n{stderr}");
     let measured = report.lines().filter(|line| cells(line).starts_with(&["3", "Quorate", "1"])).count();
     assert_eq!(measured, 2, "one run each of kill -9 and silence:\n{report}\n{stderr}");
-    let verdicts = report.lines().filter(|line| matches!(cells(line).last(), Some(&("met" | "missed")))).count();
-    assert_eq!(verdicts, 4, "kill -9, silence, processor and memory:\n{report}");
     assert!(report.contains("Everything did."), "{report}");
 
     let runs = fs::read_to_string(folder.path().join("runs.csv")).unwrap();
@@ -26,24 +24,29 @@ fn quick_run_writes_membership_report() {
     }
 }
 
-/// A quick run of the benchmark of quorum and the cluster database.
+/// A quick run of the benchmark of quorum.
 #[test]
 fn quick_run_writes_quorum_report() {
     let folder = tempfile::tempdir().unwrap();
     let (report, stderr) = run(&["--only", "quorum"], folder.path(), "quorum.md");
     let faults = report.lines().filter(|line| cells(line).get(1) == Some(&"1") && cells(line).len() == 7).count();
     assert_eq!(faults, 4, "one round of each of a quick run:\n{report}\n{stderr}");
-    let written = report.lines().filter(|line| cells(line).get(1) == Some(&"Quorate")).map(cells);
-    let rates: Vec<f64> = written.map(|cells| cells[2].parse().unwrap()).collect();
-    assert!(
-        rates.len() == 4 && rates.iter().all(|rate| *rate > 0.0),
-        "1 and 64 clients at two members:\n{report}\n{stderr}"
-    );
-    let verdicts = report.lines().filter(|line| matches!(cells(line).last(), Some(&("met" | "missed")))).count();
-    assert_eq!(verdicts, 2, "all but what is compared with etcd:\n{report}");
     assert!(report.contains("with quorum") && report.contains("Everything did."), "{report}\n{stderr}");
     let rounds = fs::read_to_string(folder.path().join("quorum.csv")).unwrap();
-    assert_eq!(rounds.lines().count(), 9, "a head, four faults and four loads:\n{rounds}");
+    assert_eq!(rounds.lines().count(), 5, "a head and four faults:\n{rounds}");
+}
+
+/// A quick run of the benchmark of clients, with each driver.
+#[test]
+fn quick_run_writes_clients_report() {
+    let folder = tempfile::tempdir().unwrap();
+    let (report, stderr) = run(&["--only", "clients"], folder.path(), "clients.md");
+    let rows = report.lines().map(cells).filter(|cells| cells.len() == 9 && cells[1] == "Quorate");
+    let rates: Vec<f64> = rows.map(|cells| cells[4].parse().unwrap()).collect();
+    assert_eq!(rates.len(), 16 + 14 + 16, "all loads, but no watchers in Python:\n{report}\n{stderr}");
+    assert!(rates.iter().all(|rate| *rate > 0.0) && report.contains("Everything did."), "{report}\n{stderr}");
+    let svg = fs::read_to_string(folder.path().join("clients.svg")).unwrap();
+    assert!(svg.contains("latest read, 64 clients"), "{svg}");
 }
 
 /// A quick run of the benchmark of locks, names, barriers and watches.
@@ -54,8 +57,6 @@ fn quick_run_writes_coordination_report() {
     let measured =
         report.lines().filter(|line| cells(line).len() == 7 && cells(line)[1].parse::<f64>().is_ok()).count();
     assert_eq!(measured, 20, "the floor twice, and everything once:\n{report}\n{stderr}");
-    let verdicts = report.lines().filter(|line| matches!(cells(line).last(), Some(&("met" | "missed")))).count();
-    assert_eq!(verdicts, 3, "all but what is compared with others, and the larger cluster:\n{report}");
     assert!(report.contains("Everything did."), "{report}\n{stderr}");
     let times = fs::read_to_string(folder.path().join("coordination.csv")).unwrap();
     assert!(times.lines().any(|line| line.starts_with("Quorate,\"double barrier of 3")), "{times}");
@@ -73,6 +74,15 @@ fn quick_run_writes_recovery_report() {
     assert!(report.contains("Everything did."), "{report}\n{stderr}");
     let rounds = fs::read_to_string(folder.path().join("recovery.csv")).unwrap();
     assert_eq!(rounds.lines().count(), 2, "a head and a round:\n{rounds}");
+}
+
+/// A quick run of the benchmark of growth.
+#[test]
+fn quick_run_writes_growth_report() {
+    let folder = tempfile::tempdir().unwrap();
+    let (report, stderr) = run(&["--only", "growth"], folder.path(), "growth.md");
+    let rows = report.lines().filter(|line| cells(line).len() == 4 && cells(line)[3].parse::<f64>().is_ok()).count();
+    assert!(rows == 18 && report.contains("Everything did."), "{report}\n{stderr}");
 }
 
 /// Runs the shortest benchmark, without the compared systems. Returns the report, which is also its standard output,

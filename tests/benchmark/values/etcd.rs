@@ -32,7 +32,7 @@ impl Store for Cluster {
     }
 
     async fn read(&mut self, number: usize) -> Result<(), String> {
-        self.api.read(&path(number)).await.map_err(|error| error.to_string())
+        self.api.read(&path(number)).await.map(drop).map_err(|error| error.to_string())
     }
 
     async fn restart(&mut self) -> Result<(), String> {
