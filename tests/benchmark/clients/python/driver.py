@@ -49,7 +49,7 @@ class QuorateClient:
 
     def locker(self, path: str) -> Request:
         lock = self._resources.enter_context(self._client.open_session()).lock(path)
-        return lambda: (lock.acquire(), lock.release())
+        return partial(take_and_release, lock.acquire, lock.release)
 
 
 class EtcdClient:
@@ -57,7 +57,7 @@ class EtcdClient:
 
     def __init__(self, endpoint: str, resources: ExitStack) -> None:
         # Only runs with peers need the package.
-        import pyetcd  # type: ignore[import-not-found]  # noqa: PLC0415
+        import pyetcd  # type: ignore[import-not-found]
 
         host, port = endpoint.rsplit(":", 1)
         self._client = resources.enter_context(pyetcd.client(host, int(port)))
@@ -73,7 +73,12 @@ class EtcdClient:
 
     def locker(self, path: str) -> Request:
         lock = self._client.lock(path)
-        return lambda: (expect("locks", lock.acquire(), 1), lock.release())
+        return partial(take_and_release, lambda: expect("locks", lock.acquire(), 1), lock.release)
+
+
+def take_and_release(take: Request, release: Request) -> None:
+    take()
+    release()
 
 
 def expect(what: str, found: int, wanted: int) -> None:
