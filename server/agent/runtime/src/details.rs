@@ -8,7 +8,7 @@ use quorate_proto::v1;
 /// Size in bytes above which a response loses details. It leaves room for the message around it.
 const MAX_BYTES: usize = 3 * 1024 * 1024;
 /// Bytes of details that such a response keeps.
-const KEPT_BYTES: usize = 256 * 1024;
+const DETAIL_BYTES: usize = 256 * 1024;
 /// The text in the place of an explanation.
 const OMITTED: &str = "...";
 
@@ -18,7 +18,7 @@ struct Budget(usize);
 impl Budget {
     /// Returns a budget if a response of this size needs one.
     fn for_size(bytes: usize) -> Option<Self> {
-        (bytes > MAX_BYTES).then_some(Self(KEPT_BYTES))
+        (bytes > MAX_BYTES).then_some(Self(DETAIL_BYTES))
     }
 
     fn take(&mut self, bytes: usize) -> bool {
@@ -51,16 +51,16 @@ pub fn fit_recovery(recovery: &mut v1::Recovery) {
     for instance in recovery.failed_stops.iter_mut().chain(&mut recovery.instances) {
         budget.text(&mut instance.reason);
     }
-    budget = Budget(KEPT_BYTES);
+    budget = Budget(DETAIL_BYTES);
     recovery.unplaced.iter_mut().for_each(|instance| budget.messages(&mut instance.obstacles));
-    budget = Budget(KEPT_BYTES);
+    budget = Budget(DETAIL_BYTES);
     for node in &mut recovery.fencing {
         budget.text(&mut node.reason);
         budget.texts(&mut node.problems);
         node.checks.iter_mut().for_each(|check| budget.text(&mut check.reason));
     }
     recovery.nodes.iter_mut().for_each(|node| budget.text(&mut node.reason));
-    Budget(KEPT_BYTES).messages(&mut recovery.waits);
+    Budget(DETAIL_BYTES).messages(&mut recovery.waits);
 }
 
 /// Shortens a forecast.
@@ -79,7 +79,7 @@ pub fn fit_sites(sites: &mut [v1::Site]) {
 
 /// Shortens a list of warnings.
 pub fn fit_warnings(warnings: &mut Vec<String>) {
-    Budget(2 * KEPT_BYTES).texts(warnings);
+    Budget(2 * DETAIL_BYTES).texts(warnings);
 }
 
 #[cfg(test)]
