@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -50,6 +51,8 @@ type streamingConn struct {
 	// ctx ends all streams.
 	ctx context.Context
 	key *currentKey
+	// refusesReads says that the agent takes no read on a stream, as before 0.4.0.
+	refusesReads atomic.Bool
 
 	lock      sync.Mutex
 	idle      []*callStream
@@ -65,17 +68,24 @@ type callStream struct {
 
 // Invoke implements [grpc.ClientConnInterface].
 func (c *streamingConn) Invoke(ctx context.Context, method string, request, response any, options ...grpc.CallOption) error {
-	if call, field := asStreamed(ctx, request.(proto.Message), options); call != nil {
-		if stream := c.send(call); stream != nil {
-			err := c.receive(ctx, stream, field, response.(proto.Message))
-			deliveryOf(ctx).record(method, true, err == nil)
-			// An agent before 0.4.0 refuses a read on a stream.
-			if call.GetGetValue() == nil || status.Code(err) != codes.InvalidArgument {
-				return err
-			}
+	call, field := asStreamed(ctx, request.(proto.Message), options)
+	isRead := call.GetGetValue() != nil
+	var stream *callStream
+	if call != nil && (!isRead || !c.refusesReads.Load()) {
+		stream = c.send(call)
+	}
+	if stream == nil {
+		return c.ClientConn.Invoke(ctx, method, request, response, options...)
+	}
+	err := c.receive(ctx, stream, field, response.(proto.Message))
+	deliveryOf(ctx).record(method, true, err == nil)
+	if isRead && status.Code(err) == codes.InvalidArgument {
+		// If the request is valid, the agent has refused the method.
+		if err = c.ClientConn.Invoke(ctx, method, request, response, options...); err == nil {
+			c.refusesReads.Store(true)
 		}
 	}
-	return c.ClientConn.Invoke(ctx, method, request, response, options...)
+	return err
 }
 
 // asStreamed returns a call as a message for a stream, and the field of its response; nil if a message cannot carry all

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -30,6 +31,7 @@ type streamingAgent struct {
 	v1.UnimplementedCallServiceServer
 	refusesStreams bool
 	opened         atomic.Int64
+	refusedReads   atomic.Int64
 	// hanging gets the context of a stream whose call gets no response.
 	hanging chan context.Context
 }
@@ -58,6 +60,7 @@ func (a *streamingAgent) StreamCalls(stream v1.CallService_StreamCallsServer) er
 		}
 		switch put := call.GetPutValue(); {
 		case put == nil:
+			a.refusedReads.Add(1)
 			return status.Error(codes.InvalidArgument, "unknown to this agent")
 		case put.GetPath() == "hangs":
 			a.hanging <- stream.Context()
@@ -154,9 +157,20 @@ func TestRefusedStreamsFailNoCall(t *testing.T) {
 }
 
 func TestAnOlderAgentGetsReadsAsSingleCalls(t *testing.T) {
-	value, err := new(streamingAgent).withStream(t).Values.Get(t.Context(), "a", Latest)
-	if value.GetModifiedRevision() != bySingleCall {
-		t.Error(value, err)
+	agent := new(streamingAgent)
+	client := agent.withStream(t)
+	for range 2 {
+		value, err := client.Values.Get(t.Context(), "a", Latest)
+		if value.GetModifiedRevision() != bySingleCall {
+			t.Fatal(value, err)
+		}
+		// The next read would find a stream.
+		for put(t.Context(), t, client, "a", 1) != byStream {
+			runtime.Gosched()
+		}
+	}
+	if refused := agent.refusedReads.Load(); refused != 1 {
+		t.Error("reads on a stream:", refused)
 	}
 }
 

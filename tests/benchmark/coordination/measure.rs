@@ -52,7 +52,7 @@ impl System {
 pub(super) struct Measurement {
     pub(super) system: System,
     pub(super) operation: Operation,
-    /// Duration of each operation in seconds, sorted.
+    /// Duration of each operation in seconds.
     pub(super) seconds: Vec<f64>,
     /// Operations per second, over all clients.
     pub(super) per_second: Option<f64>,
@@ -60,8 +60,7 @@ pub(super) struct Measurement {
 }
 
 impl Measurement {
-    pub(super) fn new(system: System, operation: Operation, mut seconds: Vec<f64>, per_second: Option<f64>) -> Self {
-        seconds.sort_by(f64::total_cmp);
+    pub(super) fn new(system: System, operation: Operation, seconds: Vec<f64>, per_second: Option<f64>) -> Self {
         Self { system, operation, seconds, per_second, runs: 1 }
     }
 
@@ -71,13 +70,11 @@ impl Measurement {
         let rates = self.per_second.zip(run.per_second);
         self.per_second = rates.map(|(mean, rate)| mean + (rate - mean) / f64::from(self.runs));
         self.seconds.extend(run.seconds);
-        self.seconds.sort_by(f64::total_cmp);
     }
 
     /// Returns the quantile at `share`; 0.5 is the median.
     pub(super) fn quantile(&self, share: f64) -> Option<f64> {
-        let last = self.seconds.len().checked_sub(1)?;
-        self.seconds.get((share * last as f64).round() as usize).copied()
+        crate::spread::quantile(self.seconds.iter().copied(), share)
     }
 }
 

@@ -6,6 +6,7 @@ mod backups;
 mod basics;
 mod damage;
 mod etcd;
+mod etcd_copy;
 mod history;
 mod leases;
 mod retries;

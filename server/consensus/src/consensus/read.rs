@@ -68,18 +68,12 @@ impl<M: Machine> Consensus<M> {
     /// [`read`](Self::read) shows after this is as new as the moment of the call. That includes proposals that
     /// ended with [`ProposeError::Unknown`] and are still in the log, since their callers read to learn the outcome.
     ///
-    /// # Errors
-    /// [`ProposeError::NotLeader`], [`ProposeError::NoQuorum`] or [`ProposeError::Stopped`].
-    pub async fn confirm_leadership(&self) -> Result<(), ProposeError> {
-        self.confirm_leadership_with(None).await
-    }
-
-    /// Does the same for a read that another node has forwarded, with its [`voter_term`](Self::voter_term) from after
-    /// the start of that read. The machine is then as new as that start.
+    /// `sender` is for a read that another node has forwarded: its [`voter_term`](Self::voter_term) from after the start
+    /// of that read. The machine is then as new as that start.
     ///
     /// # Errors
-    /// Those of [`confirm_leadership`](Self::confirm_leadership).
-    pub async fn confirm_leadership_with(&self, sender: Option<VoterTerm>) -> Result<(), ProposeError> {
+    /// [`ProposeError::NotLeader`], [`ProposeError::NoQuorum`] or [`ProposeError::Stopped`].
+    pub async fn confirm_leadership(&self, sender: Option<VoterTerm>) -> Result<(), ProposeError> {
         let running = self.require_running()?;
         let attempt = || async {
             running.resolve_unknown_outcomes().await;

@@ -87,17 +87,18 @@ impl Rpc {
 
     /// Answers a request of `to` if that needs no waiting. Returns whether it did.
     pub(crate) fn try_respond(&self, cluster: ClusterUid, to: NodeId, number: u64, reply: &Reply) -> bool {
-        codec::encode(reply).is_ok_and(|body| {
-            let message = Envelope { kind: Kind::Response, cluster, number, body }.encode();
-            self.events.try_send(Event::Send { to, message }).is_ok()
-        })
+        codec::encode(reply).is_ok_and(|body| self.try_send_response(cluster, to, number, body))
     }
 
     /// Responds to `to` that this node takes no part in the cluster, so that `to` need not wait.
     pub(crate) fn decline(&self, cluster: ClusterUid, to: NodeId, number: u64) {
-        let message = Envelope { kind: Kind::Response, cluster, number, body: Vec::new() }.encode();
         // If the queue is full, the other node waits until its timeout.
-        let _ = self.events.try_send(Event::Send { to, message });
+        self.try_send_response(cluster, to, number, Vec::new());
+    }
+
+    fn try_send_response(&self, cluster: ClusterUid, to: NodeId, number: u64, body: Vec<u8>) -> bool {
+        let message = Envelope { kind: Kind::Response, cluster, number, body }.encode();
+        self.events.try_send(Event::Send { to, message }).is_ok()
     }
 
     /// Handles a response.

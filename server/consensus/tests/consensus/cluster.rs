@@ -33,8 +33,8 @@ async fn founders_agree_and_apply_changes_in_same_order() {
     cluster.wait_replicated(1, &[2, 3]).await;
     wait_until("the others know who leads", || cluster.nodes[&2].state().leader == Some(id(1))).await;
     assert_eq!(cluster.propose(2, "no").await, Err(ProposeError::NotLeader { leader: Some(id(1)) }));
-    cluster.nodes[&1].confirm_leadership().await.unwrap();
-    assert!(matches!(cluster.nodes[&3].confirm_leadership().await, Err(ProposeError::NotLeader { .. })));
+    cluster.nodes[&1].confirm_leadership(None).await.unwrap();
+    assert!(matches!(cluster.nodes[&3].confirm_leadership(None).await, Err(ProposeError::NotLeader { .. })));
     // Many changes cause only a few state events.
     assert!(cluster.network.events(3).state_count < 10, "{}", cluster.network.events(3).state_count);
     assert_eq!(
@@ -126,7 +126,10 @@ async fn isolated_leader_confirms_nothing() {
     assert_eq!(cluster.propose(1, "lost").await, Err(ProposeError::Unknown));
     // The lease has ended by now, so the next proposal is refused at once and was surely not made.
     assert_eq!(cluster.propose(1, "refused").await, Err(ProposeError::NoQuorum));
-    assert_eq!(with_timeout("a read ends", cluster.nodes[&1].confirm_leadership()).await, Err(ProposeError::NoQuorum));
+    assert_eq!(
+        with_timeout("a read ends", cluster.nodes[&1].confirm_leadership(None)).await,
+        Err(ProposeError::NoQuorum)
+    );
     cluster.elect(2).await;
     cluster.propose(2, "two").await.unwrap();
     cluster.network.heal();

@@ -15,7 +15,7 @@ async fn isolated_leader(count: u8) -> Cluster {
 }
 
 async fn read(cluster: &Cluster, sender: Option<VoterTerm>) -> Result<(), ProposeError> {
-    with_timeout("a read ends", cluster.nodes[&1].confirm_leadership_with(sender)).await
+    with_timeout("a read ends", cluster.nodes[&1].confirm_leadership(sender)).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

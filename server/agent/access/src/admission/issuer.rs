@@ -158,7 +158,7 @@ impl Issuer {
     /// Returns the registry with all acknowledged changes. Fails unless this node leads.
     pub(super) async fn latest_registry(&self) -> Result<Arc<Registry>, Refusal> {
         let consensus = self.consensus.upgrade().ok_or(Refusal::Unavailable)?;
-        consensus.confirm_leadership().await.map_err(|_| Refusal::Unavailable)?;
+        consensus.confirm_leadership(None).await.map_err(|_| Refusal::Unavailable)?;
         Ok(self.registry())
     }
 

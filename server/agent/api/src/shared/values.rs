@@ -27,32 +27,45 @@ impl Caller {
     /// [`ApiError::Compacted`], [`ApiError::BadRequest`] for a future revision, and those of [`Self::request_leader`].
     pub async fn read_values(&self, query: Query, latest: bool) -> Result<Page, ApiError> {
         self.check_cluster()?;
-        let (revision, mut oldest_allowed) = (query.revision, (!latest).then_some(0));
+        let local = match (latest, query.count > SHORT_PAGE) {
+            (false, _) => self.read_copy(&query, 0).await?,
+            (true, true) => self.read_long_page(&query).await?,
+            (true, false) => None,
+        };
+        match local {
+            Some(page) => Ok(page),
+            None => self.read_at_leader(query, latest).await,
+        }
+    }
+
+    /// Reads the start of a latest page at the leader, and the whole page from the copy of this follower at that revision
+    /// or a later one. Returns none if the leader must send it.
+    async fn read_long_page(&self, query: &Query) -> Result<Option<Page>, ApiError> {
         let copy = self.handle.local_values().filter(|values| !values.is_leader() && values.store().usage().count > 0);
-        if let Some(copy) = copy.filter(|_| latest && query.count > SHORT_PAGE) {
-            let first = self.read_at_leader(Query { count: SHORT_PAGE, ..query.clone() }, latest).await?;
-            if !first.more || first.values.len() < SHORT_PAGE as usize {
-                return Ok(first);
-            }
-            let mut usage = copy.store().watch();
-            let caught_up = timeout(CATCH_UP_TIMEOUT, usage.wait_for(|usage| usage.revision >= first.revision));
-            oldest_allowed = caught_up.await.is_ok().then_some(first.revision);
+        let Some(copy) = copy else { return Ok(None) };
+        let start = self.read_at_leader(Query { count: SHORT_PAGE, ..query.clone() }, true).await?;
+        if !start.more || start.values.len() < SHORT_PAGE as usize {
+            return Ok(Some(start));
         }
-        if let Some(oldest_allowed) = oldest_allowed
-            && let Some(store) = self.handle.store().await?
-        {
-            let query = query.clone();
-            let result = read_blocking(&store, move |store| store.view()?.page(&query)).await;
-            // The values must not be newer than the rules by which the caller sees them.
-            self.permit.recheck(0).await?;
-            match result {
-                Ok(Ok(page)) if page.revision >= oldest_allowed => return Ok(page),
-                Ok(Err(available)) if revision <= available.newest => return Err(revision_error(revision, available)),
-                // This copy lags, or its store has reported a failure.
-                _ => {}
-            }
+        let mut usage = copy.store().watch();
+        let caught_up =
+            timeout(CATCH_UP_TIMEOUT, usage.wait_for(|usage| usage.revision >= start.revision)).await.is_ok();
+        if caught_up { self.read_copy(query, start.revision).await } else { Ok(None) }
+    }
+
+    /// Reads a page from the copy of this node. Returns none if there is no copy with at least this revision.
+    async fn read_copy(&self, query: &Query, min_revision: u64) -> Result<Option<Page>, ApiError> {
+        let Some(store) = self.handle.store().await? else { return Ok(None) };
+        let (revision, query) = (query.revision, query.clone());
+        let result = read_blocking(&store, move |store| store.view()?.page(&query)).await;
+        // The values must not be newer than the rules by which the caller sees them.
+        self.permit.recheck(0).await?;
+        match result {
+            Ok(Ok(page)) if page.revision >= min_revision => Ok(Some(page)),
+            Ok(Err(available)) if revision <= available.newest => Err(revision_error(revision, available)),
+            // This copy lags, or its store has reported a failure.
+            _ => Ok(None),
         }
-        self.read_at_leader(query, latest).await
     }
 
     async fn read_at_leader(&self, query: Query, latest: bool) -> Result<Page, ApiError> {

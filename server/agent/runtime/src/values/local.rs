@@ -130,7 +130,7 @@ impl<M: Machine> LocalValues<M> {
                 ValuesResponse::Change(self.change(ValuesChange { writer, ..write.change }, author, guard).await?)
             }
             ValuesRequest::Read(query) => {
-                self.confirm_leadership_with(sender).await?;
+                self.confirm_leadership(sender).await?;
                 ValuesResponse::Read(
                     read_blocking(&self.store, move |store| store.view()?.page(&query)).await.map_err(read_error)?,
                 )
@@ -155,7 +155,7 @@ impl<M: Machine> LocalValues<M> {
     ) -> Result<Outcome, RequestError> {
         if let Some(refusal) = self.refusal(&change, author.is_some()).await? {
             // An earlier attempt may have made the change (C2).
-            self.confirm_leadership().await?;
+            self.confirm_leadership(None).await?;
             let first = self.with_machine(move |machine, tables| machine.stored_outcome(tables, &change));
             return Ok(first.await?.unwrap_or(refusal));
         }
@@ -210,7 +210,7 @@ impl<M: Machine> LocalValues<M> {
     }
 
     async fn lease(&self, query: pb::LeaseQuery, account: Arc<str>) -> Result<(u64, Option<LeaseTimes>), RequestError> {
-        self.confirm_leadership().await?;
+        self.confirm_leadership(None).await?;
         let leadership = self.leadership()?;
         self.with_machine(move |machine, tables| {
             Ok((machine.usage().revision, machine.lease(tables, leadership(), &account, query.id, query.renew)?))
@@ -237,12 +237,8 @@ impl<M: Machine> LocalValues<M> {
         self.consensus.upgrade().ok_or(NOT_LEADER)
     }
 
-    pub(super) async fn confirm_leadership(&self) -> Result<(), RequestError> {
-        self.confirm_leadership_with(None).await
-    }
-
-    pub(super) async fn confirm_leadership_with(&self, sender: Option<VoterTerm>) -> Result<(), RequestError> {
-        self.consensus()?.confirm_leadership_with(sender).await.map_err(log_error)
+    pub(super) async fn confirm_leadership(&self, sender: Option<VoterTerm>) -> Result<(), RequestError> {
+        self.consensus()?.confirm_leadership(sender).await.map_err(log_error)
     }
 
     pub(super) async fn with_machine<T: Send + 'static>(

@@ -92,7 +92,7 @@ impl<M: Machine> LocalValues<M> {
         loop {
             let (leadership, is_full) = (self.leadership()?, !self.take_space(0).await);
             if self.store().usage().total_leases() > 0 {
-                self.confirm_leadership().await?;
+                self.confirm_leadership(None).await?;
             }
             match self.with_machine(move |machine, tables| machine.poll(tables, leadership(), is_full)).await? {
                 Poll::Due(cleanup) => {

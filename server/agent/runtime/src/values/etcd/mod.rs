@@ -41,7 +41,7 @@ impl<M: Machine> LocalValues<M> {
         let account = author.as_ref().map(|author| Arc::<str>::from(&*author.account)).unwrap_or_default();
         let kind = request.kind.ok_or(RequestError::NotDone(Obstacle::NotLeader))?;
         if !matches!(kind, Kind::Change(_) | Kind::Events(_) | Kind::Piece(_)) {
-            self.confirm_leadership_with(sender.filter(|_| matches!(kind, Kind::Read(_)))).await?;
+            self.confirm_leadership(sender.filter(|_| matches!(kind, Kind::Read(_)))).await?;
         }
         let found = match kind {
             Kind::Piece(query) => return Ok(self.payloads.piece(query)),
