@@ -113,3 +113,22 @@ async fn options_that_old_agent_ignores_are_applied_or_reported() {
     assert_watch(&agent, ValueWatchOptions::new("a").exact(true), &[put("a"), Message::Bookmark(v1::Bookmark {})])
         .await;
 }
+
+#[tokio::test]
+async fn older_agent_gets_reads_as_single_calls_and_writes_on_streams() {
+    let agent = MockAgent::start("n1").await;
+    let refused = || refusal(Code::InvalidArgument, "BAD_REQUEST", "refused");
+    let written = v1::stream_calls_response::Call::PutValue(v1::PutValueResponse::default());
+    agent.stream_calls(vec![Step::Fail(refused())]);
+    agent.stream_calls(vec![Step::Fail(refused())]);
+    agent.stream_calls(vec![Step::Send(v1::StreamCallsResponse { call: Some(written) })]);
+    agent.script_replies([MockReply::Refuse(refused())]);
+    let client = client(&[&agent.address]);
+    // A bad request shows nothing about the agent.
+    client.value("bad").await.unwrap_err();
+    for _ in 0..2 {
+        assert_eq!(client.value("a").await.unwrap(), None);
+    }
+    client.put_value("a", "1").await.unwrap();
+    assert_eq!(agent.calls(), ["StreamCalls", "GetValue", "StreamCalls", "GetValue", "GetValue", "StreamCalls"]);
+}

@@ -8,6 +8,7 @@
 pub mod data;
 mod roles;
 mod services;
+mod streams;
 mod values;
 
 use std::collections::{HashMap, VecDeque};
@@ -74,6 +75,7 @@ pub struct State {
     backups: Mutex<VecDeque<Vec<Step<v1::BackupResponse>>>>,
     restored: Mutex<Vec<v1::RestoreRequest>>,
     values: Mutex<VecDeque<Vec<Step<v1::WatchValuesResponse>>>>,
+    streams: Mutex<VecDeque<Vec<Step<v1::StreamCallsResponse>>>>,
     puts: Mutex<Vec<v1::PutValueRequest>>,
     watch_dropped: Notify,
 }
@@ -127,6 +129,11 @@ impl MockAgent {
     /// Scripts the next WatchValues call.
     pub fn watch_values(&self, steps: Vec<Step<v1::WatchValuesResponse>>) {
         self.state.values.lock().unwrap().push_back(steps);
+    }
+
+    /// Scripts the next StreamCalls call.
+    pub fn stream_calls(&self, steps: Vec<Step<v1::StreamCallsResponse>>) {
+        self.state.streams.lock().unwrap().push_back(steps);
     }
 
     /// Returns the requests of PutValue so far.

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use quorate::v1;
 use quorate::v1::admin_service_server::{AdminService, AdminServiceServer};
+use quorate::v1::call_service_server::CallServiceServer;
 use quorate::v1::control_service_request::Action;
 use quorate::v1::event_service_server::{EventService, EventServiceServer};
 use quorate::v1::membership_service_server::{MembershipService, MembershipServiceServer};
@@ -38,6 +39,7 @@ pub fn router(state: &Arc<State>) -> Router {
         .add_service(RecoveryServiceServer::new(Mock(Arc::clone(state))))
         .add_service(RoleServiceServer::new(Mock(Arc::clone(state))))
         .add_service(ValueServiceServer::new(Mock(Arc::clone(state))))
+        .add_service(CallServiceServer::new(Mock(Arc::clone(state))))
         .add_service(QuorumServiceServer::new(Mock(Arc::clone(state))))
 }
 
