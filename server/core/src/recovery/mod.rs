@@ -271,7 +271,8 @@ impl Recovery {
     /// Does the periodic work of one heartbeat.
     pub fn on_timer(&mut self, now: Instant, out: Out<'_>) {
         self.member.on_timer(now, out);
-        self.flush(now, Outbox::new(), out);
+        let outbox = self.primary.as_mut().map(|primary| primary.evaluate_due_reports(now)).unwrap_or_default();
+        self.flush(now, outbox, out);
     }
 
     /// Returns the nodes about which the primary needs [`Conditions`].

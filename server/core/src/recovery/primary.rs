@@ -42,6 +42,7 @@ mod orders;
 mod outages;
 mod probes;
 mod records;
+mod reports;
 mod resync;
 mod role_changes;
 mod roles;
@@ -61,8 +62,8 @@ use alloc::{
 };
 
 use self::{
-    conflicts::UsageIndex, departures::TicketHandover, facts::Failure, outages::Outages, probes::Probes, roles::Roles,
-    rolling::Rollouts,
+    conflicts::UsageIndex, departures::TicketHandover, facts::Failure, outages::Outages, probes::Probes,
+    reports::PendingReports, roles::Roles, rolling::Rollouts,
 };
 pub use self::{
     duties::{is_unmanaged, runner_releases},
@@ -84,7 +85,7 @@ use crate::{
         Duration, Epoch, Grant, Identity, Instant, NodeName, ServiceName, Slot, ViewId,
         service::{Service, Units},
     },
-    wire::{NodeSafety, Orders, ParticipantReport, RecoveryMessage, Stage, StatusReport, UnitReport, UnitState},
+    wire::{NodeSafety, Orders, ParticipantReport, RecoveryMessage, Stage, UnitReport, UnitState},
 };
 
 /// Maximum number of placement rounds before the members receive orders. Two or three are usually enough.
@@ -102,6 +103,7 @@ pub struct Primary {
     /// All services, each after its dependencies.
     order: Arc<[Arc<Service>]>,
     pub(super) members: BTreeMap<NodeName, MemberRecord>,
+    pending: PendingReports,
     /// For each service, the number of restarts that operators have requested.
     pub(super) generations: BTreeMap<ServiceName, u64>,
     /// Whether those numbers can only rise: all members have reported, or an operator has requested a restart.
@@ -226,6 +228,7 @@ impl Primary {
             usage_index: UsageIndex::new(&catalog),
             catalog,
             members: hosts.into_iter().map(|host| (host.name.clone(), new_member(host))).collect(),
+            pending: PendingReports::default(),
             generations: BTreeMap::new(),
             are_generations_known: false,
             moves: BTreeMap::new(),
@@ -277,6 +280,7 @@ impl Primary {
         let Some(member) = self.members.get_mut(peer) else { return Outbox::new() };
         (member.sent_orders, member.has_reported) = (None, false);
         member.known_revisions.clear();
+        self.pending.remove(peer);
         self.request_status()
     }
 
@@ -296,34 +300,6 @@ impl Primary {
         self.usage_index = UsageIndex::new(&catalog);
         self.catalog = catalog;
         self.placement_facts = None;
-    }
-
-    pub fn on_status_report(&mut self, now: Instant, from: &NodeName, report: StatusReport) -> Outbox {
-        let Some(member) = self.members.get_mut(from).filter(|_| report.epoch == self.epoch) else {
-            return Outbox::new();
-        };
-        member.has_reported = true;
-        if let Some(members) = &mut self.unconfirmed_members {
-            members.remove(from);
-        }
-        (member.host.leaving, member.host.networks) = (report.leaving, report.networks);
-        member.participants = report.participants;
-        member.units = report.units.into_iter().map(|unit| (unit.slot.clone(), unit)).collect();
-        if let Some(safety) = &report.safety {
-            self.shuts_down |= safety.shuts_down;
-            self.fencer.on_report(now, from, &safety.results);
-        }
-        member.safety = report.safety;
-        let is_unchanged =
-            |unit: &UnitReport| matches!(unit.state, UnitState::Starting | UnitState::Ready | UnitState::Failed);
-        self.restarts.retain(|(slot, node)| node != from || member.units.get(slot).is_some_and(is_unchanged));
-        for unit in member.units.values_mut().filter(|unit| unit.safety.is_stray) {
-            unit.level = self.levels.get(&unit.slot.service).copied().unwrap_or(unit.level);
-        }
-        self.update_generations();
-        self.track_failures(now, from);
-        self.track_outages(now, from);
-        self.reconcile(now)
     }
 
     /// Restarts one instance, without waiting for its turn.

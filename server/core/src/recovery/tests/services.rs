@@ -547,3 +547,30 @@ fn finished_restart_does_not_repeat_when_its_node_returns() {
         assert_order(&cluster.take_log(), &["n2: stop db", "start db"]);
     }
 }
+
+/// Returns a cluster in which no member has enough instances to pause between its own reports.
+fn large_cluster() -> Cluster {
+    let names: Vec<String> = (10..26).map(|number| alloc::format!("n{number}")).collect();
+    let services = (0..400).map(|number| service(&alloc::format!("s{number}"), &[]));
+    let mut cluster = Cluster::new(&names.iter().map(String::as_str).collect::<Vec<_>>(), Vec::new());
+    cluster.edit(services.map(|service| Edit::Put(Arc::new(service))).collect());
+    cluster
+}
+
+#[test]
+fn many_starts_share_evaluations() {
+    let mut cluster = large_cluster();
+    cluster.advance(1000);
+    assert_eq!((cluster.running.len(), cluster.stage()), (400, Stage::Recovered));
+    let (_, evaluations) = cluster.nodes[&cluster.primary()].revision().unwrap();
+    assert!(evaluations < 100, "{evaluations}");
+}
+
+#[test]
+fn pending_report_does_not_count_for_a_new_link() {
+    let (mut cluster, peer) = (large_cluster(), node("n25"));
+    cluster.muted.insert(peer.clone());
+    cluster.with_node(&cluster.primary(), |recovery, now, out| recovery.on_link_up(now, &peer, out));
+    cluster.advance(1000);
+    assert_eq!(cluster.nodes[&cluster.primary()].status(cluster.now).unwrap().stage, Stage::Prepare);
+}
