@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -112,12 +111,18 @@ func put(ctx context.Context, t *testing.T, client *Client, path string, bytes i
 // withStream returns a client that has an idle stream.
 func (a *streamingAgent) withStream(t *testing.T) *Client {
 	t.Helper()
+	client := a.client(t)
+	waitForStream(t, client)
+	return client
+}
+
+// waitForStream waits until a client has an idle stream.
+func waitForStream(t *testing.T, client *Client) {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	client := a.client(t)
 	for put(ctx, t, client, "a", 1) != byStream {
 	}
-	return client
 }
 
 func TestOnlyPlainSmallCallsUseStreams(t *testing.T) {
@@ -165,9 +170,7 @@ func TestAnOlderAgentGetsReadsAsSingleCalls(t *testing.T) {
 			t.Fatal(value, err)
 		}
 		// The next read would find a stream.
-		for put(t.Context(), t, client, "a", 1) != byStream {
-			runtime.Gosched()
-		}
+		waitForStream(t, client)
 	}
 	if refused := agent.refusedReads.Load(); refused != 1 {
 		t.Error("reads on a stream:", refused)
