@@ -90,8 +90,11 @@ fn kill_node(cluster: &mut Cluster, node: &str) -> Instant {
     let all = cluster.lab().processes(number).into_iter().filter_map(|pid| Pid::from_raw(i32::try_from(pid).ok()?));
     let all: Vec<Pid> = all.collect();
     let kill = Instant::now();
-    // A process that has ended meanwhile needs no signal.
-    all.into_iter().for_each(|pid| _ = kill_process(pid, Signal::KILL));
+    // All stop first: a runner that outlives its agent would report the end of its service, which then starts early.
+    for signal in [Signal::STOP, Signal::KILL] {
+        // A process that has ended meanwhile needs no signal.
+        all.iter().for_each(|&pid| _ = kill_process(pid, signal));
+    }
     cluster.agent_mut(node).sigkill();
     kill
 }
