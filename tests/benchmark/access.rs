@@ -41,7 +41,7 @@ pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> Result<String> {
     let text = format!(
         "# Cost of access rules\n\nA lock and its release, {} pairs of rounds.\n\n\
          - open, without rules: {:.3} ms\n- enforced, with a key, limits, {ACCOUNTS} accounts and spaces: {:.3} ms\n\
-         - difference: {:+.1} % (target: at most 3 %)\n",
+         - difference: {:+.1} %\n",
         ratios.len(),
         median(&open)? * 1000.0,
         median(&enforced)? * 1000.0,
