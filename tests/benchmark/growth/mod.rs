@@ -22,6 +22,8 @@ const METHOD: &str = include_str!("how.md");
 /// Number of turns that the clusters take at each request.
 const TURNS: usize = 10;
 const TURN_TIME: Duration = Duration::from_millis(100);
+/// The default time to live of a session, so that the window has equally many keep-alives of each.
+const IDLE_WINDOW: Duration = Duration::from_secs(10);
 
 /// Runs the benchmark, and returns the report.
 ///
@@ -66,8 +68,8 @@ async fn compare(kind: Kind, counts: [usize; 2]) -> Result<Vec<Vec<String>>, Str
     let mut idle = Vec::new();
     for (_, cluster) in &clusters {
         let before = total(cluster, processor_seconds)?;
-        sleep(SETTLE_TIME).await;
-        idle.push(100.0 * (total(cluster, processor_seconds)? - before) / SETTLE_TIME.as_secs_f64());
+        sleep(IDLE_WINDOW).await;
+        idle.push(100.0 * (total(cluster, processor_seconds)? - before) / IDLE_WINDOW.as_secs_f64());
     }
     let mut rows = vec![row("kB for each item", memory), row("idle, % of a core", idle)];
     for &request in kind.requests() {
