@@ -5,14 +5,13 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-static int is(const char *state) {
+static bool is(const char *state) {
     char path[4096];
     snprintf(path, sizeof path, "%s.%s", getenv("DISK"), state);
     return access(path, F_OK) == 0;
 }
 
-int fsync(int file) {
-    (void)file;
+int fsync(int) {
     if (is("slow")) usleep(300 * 1000);
     if (!is("broken")) return 0;
     errno = EIO;

@@ -30,7 +30,7 @@ class Lab:
         self.agents: list[Agent] = []
         self.others: list[subprocess.Popen[bytes]] = []
         source, self.disk = Path(__file__).with_name("disk.c"), folder / "disk.so"
-        subprocess.run(["cc", "-shared", "-fPIC", "-o", self.disk, source], check=True)
+        subprocess.run(["cc", "-std=gnu23", "-shared", "-fPIC", "-o", self.disk, source], check=True)
 
     def agent(self, cluster: str, node: str = "n1") -> Agent:
         self.agents.append(Agent(self.programs, self.disk, self.folder / f"{cluster}-{node}", cluster, node))

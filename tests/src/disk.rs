@@ -99,15 +99,15 @@ const SHIM: &str = r#"
 #include <time.h>
 #include <unistd.h>
 
-static int broken(void) {
+static bool broken() {
     const char *mark = getenv("BROKEN_DISK"), *slow = getenv("SLOW_DISK");
     if (slow) usleep(1000 * atoi(slow));
     struct stat marker;
     while (mark && stat(mark, &marker) == 0) {
-        if (marker.st_size == 0) return 1;
+        if (marker.st_size == 0) return true;
         usleep(10000);
     }
-    return 0;
+    return false;
 }
 
 int fsync(int file) {
@@ -201,7 +201,7 @@ fn preload_shim(spec: &mut Spec, variable: &str) {
 
 fn build(source: &Path, library: &Path) {
     let mut command = Command::new("cc");
-    command.args(["-shared", "-fPIC", "-o"]).args([library, source]).arg("-ldl");
+    command.args(["-std=gnu23", "-shared", "-fPIC", "-o"]).args([library, source]).arg("-ldl");
     let output = command.output().expect("a C compiler, `cc`, as Rust needs it too");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
