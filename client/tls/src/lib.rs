@@ -38,6 +38,7 @@ pub use stream::{Faults, SPEAKS_TLS, Stream};
 
 /// Returns the cryptography provider. It is the same for the whole program, and independent of the process default.
 #[must_use]
+#[expect(deprecated, reason = "ring has no post-quantum key exchange; see Cargo.toml of the workspace for the choice")]
 pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }

@@ -102,7 +102,6 @@ impl AgentError {
     }
 
     /// The exit code, as `quorated --help` documents it.
-    #[must_use]
     pub fn exit_code(&self) -> ExitCode {
         ExitCode::from(match self {
             Self::Runtime(_) | Self::Restart => 1,

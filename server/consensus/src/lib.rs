@@ -35,7 +35,7 @@ mod replica;
 mod store;
 mod warn;
 
-pub use redb::StorageBackend;
+pub use redb::{BackendError, StorageBackend};
 
 pub use bulk::{Bulk, BulkPieces, IncomingBulk};
 pub use consensus::{Consensus, VoterTerm, WeakConsensus};

@@ -96,16 +96,15 @@ impl Options {
     pub(crate) fn config(&self) -> Config {
         let lease = millis(self.lease);
         Config {
-            heartbeat_interval: millis(self.heartbeat),
+            heartbeat_interval: millis(self.heartbeat + self.heartbeat / 5),
             election_timeout_min: lease * 2 / 3,
             election_timeout_max: lease,
             install_snapshot_timeout: millis(self.snapshot_timeout),
             snapshot_policy: SnapshotPolicy::LogsSinceLast(self.snapshot_every),
             max_in_snapshot_log_to_keep: self.keep,
             enable_pre_vote: Some(true),
-            // The caller decides which node campaigns, and when. A separate task sends heartbeats.
+            // The caller decides which node campaigns, and when.
             enable_elect: false,
-            enable_tick: false,
             // A leader does not simply resume after a restart: its machine may lack changes that it had acknowledged.
             enable_leader_restore: Some(false),
             // openraft warns of this setting, because a voter that forgot entries can help to elect a leader without them. The
@@ -113,7 +112,7 @@ impl Options {
             // watermark keeps such a voter out. The setting is for a whole data folder that was rolled back, which no file shows.
             allow_log_reversion: Some(true),
             // Followers come back with a new link, so long waits help nobody.
-            backoff: "20ms 50ms 100ms 200ms ...400ms".into(),
+            backoff: Some("20ms 50ms 100ms 200ms ...400ms".into()),
             ..Config::default()
         }
     }

@@ -64,39 +64,41 @@ impl ChecksummedStorage {
 fn page_checksums(offset: u64, bytes: &[u8]) -> impl Iterator<Item = (usize, u32)> {
     let first = offset.div_ceil(PAGE_BYTES as u64);
     let whole = bytes.get((first * PAGE_BYTES as u64 - offset) as usize..).unwrap_or_default();
-    (first as usize..).zip(whole.chunks_exact(PAGE_BYTES).map(|page| crc32fast::hash(page).max(1)))
+    (first as usize..).zip(whole.as_chunks::<PAGE_BYTES>().0.iter().map(|page| crc32fast::hash(page).max(1)))
 }
 
 impl StorageBackend for ChecksummedStorage {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.storage.len()
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         self.storage.read(offset, out)?;
         for (page, checksum) in page_checksums(offset, out) {
             let expected = &mut self.checksums(page + 1)[page];
             if ![UNKNOWN_CHECKSUM, checksum].contains(expected) {
-                return Err(io::Error::new(io::ErrorKind::InvalidData, format!("checksum mismatch in page {page}")));
+                return Err(
+                    io::Error::new(io::ErrorKind::InvalidData, format!("checksum mismatch in page {page}")).into()
+                );
             }
             *expected = checksum;
         }
         Ok(())
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         self.checksums(0).truncate((len / PAGE_BYTES as u64) as usize);
         let mut expected = self.verified_length()?;
         *expected = 0;
         self.storage.set_len(len).map(|()| *expected = len)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         drop(self.verified_length()?);
         self.storage.sync_data()
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let end = (offset + data.len() as u64).div_ceil(PAGE_BYTES as u64) as usize;
         self.checksums(end)[(offset / PAGE_BYTES as u64) as usize..end].fill(UNKNOWN_CHECKSUM);
         self.storage.write(offset, data)?;
@@ -104,7 +106,7 @@ impl StorageBackend for ChecksummedStorage {
         Ok(())
     }
 
-    fn close(&self) -> io::Result<()> {
+    fn close(&self) -> Result<(), BackendError> {
         self.storage.close()
     }
 

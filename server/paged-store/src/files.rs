@@ -61,7 +61,7 @@ impl Files {
     pub fn open(&self, name: &str) -> io::Result<Option<Arc<dyn StorageBackend>>> {
         match self {
             Self::Folder(folder) => match OpenOptions::new().read(true).write(true).open(folder.join(name)) {
-                Ok(file) => storage(file).map(Some),
+                Ok(file) => Ok(Some(storage(file))),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
                 Err(error) => Err(error),
             },
@@ -75,7 +75,7 @@ impl Files {
     /// When it cannot be made.
     pub fn create(&self, name: &str) -> io::Result<Arc<dyn StorageBackend>> {
         match self {
-            Self::Folder(folder) => storage(create(&folder.join(name))?),
+            Self::Folder(folder) => Ok(storage(create(&folder.join(name))?)),
             Self::Paged(store) => store.create(name),
         }
     }
@@ -130,8 +130,8 @@ impl Files {
     }
 }
 
-fn storage(file: File) -> io::Result<Arc<dyn StorageBackend>> {
-    Ok(Arc::new(FileBackend::new(file).map_err(io::Error::other)?))
+fn storage(file: File) -> Arc<dyn StorageBackend> {
+    Arc::new(FileBackend::new(file))
 }
 
 pub(crate) fn create(path: &Path) -> io::Result<File> {

@@ -63,7 +63,6 @@ impl CallGuard {
 }
 
 /// Runs the guard, which reads its deadlines from standard input. Returns only if it leads no process group.
-#[must_use]
 pub fn main() -> ExitCode {
     let (sender, deadlines) = mpsc::channel();
     // Without the thread, the channel closes and the call ends.

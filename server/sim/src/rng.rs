@@ -1,7 +1,7 @@
 //! The seeded random number generator from which a run draws all its randomness.
 
 use quorate_core::types::Duration;
-use rand_core::{RngCore, SeedableRng};
+use rand_core::{Rng as _, SeedableRng};
 use rand_pcg::Pcg64Mcg;
 
 /// A seeded random number generator.

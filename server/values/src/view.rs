@@ -62,7 +62,6 @@ impl View {
     }
 
     /// Returns the pieces of an export.
-    #[must_use]
     pub fn pieces(self: Arc<Self>, mut export: Export) -> Pieces {
         Box::new(std::iter::from_fn(move || self.store.record_failure(export.next_piece(&self.tables)).transpose()))
     }

@@ -130,7 +130,7 @@ pub fn mount_point(service: &Service) -> Option<PathBuf> {
 /// Returns the device of a `Filesystem` or a mount unit that two nodes must not use at once. Blocks.
 #[must_use]
 pub fn mounted_device(service: &Service) -> Option<String> {
-    let from = Some(message(service)).filter(|_| service.is_exclusive_storage())?;
+    let from = service.is_exclusive_storage().then(|| message(service))?;
     match &from.kind {
         Some(Kind::Ocf(agent)) if ocf::is_file_system(agent) => {
             agent.parameters.get("device").map(|name| resolve_links(&device_path(name)))

@@ -152,7 +152,6 @@ impl Reporter {
 }
 
 /// Sends the report that standard input describes. The reason for a failure goes to the runner's log.
-#[must_use]
 pub fn main() -> ExitCode {
     match run() {
         Ok(()) => ExitCode::SUCCESS,

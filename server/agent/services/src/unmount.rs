@@ -34,7 +34,6 @@ const INITIAL_PID_NAMESPACE: u64 = 0xEFFF_FFFC;
 const MOUNTS_FILE: &str = "mounts.json";
 
 /// Runs an action of a `Filesystem` resource, whose command is in the arguments. Checks the result of `stop`.
-#[must_use]
 pub fn main() -> ExitCode {
     let parameter = |name: &str| env::var(format!("OCF_RESKEY_{name}")).unwrap_or_default();
     let (check, mount_point) = (InstanceMounts::of_this_process(), PathBuf::from(parameter("directory")));

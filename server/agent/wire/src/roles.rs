@@ -43,7 +43,7 @@ pub(super) fn replicas(from: Vec<pb::ReplicaReport>) -> Result<BTreeMap<ServiceN
     let replica = |from: pb::ReplicaReport| {
         let report = ReplicaReport {
             score: from.score,
-            follows: Some(nodes("replica.follows", from.follows)?).filter(|_| from.knows_follows),
+            follows: from.knows_follows.then_some(nodes("replica.follows", from.follows)?),
             score_peers: nodes("replica.score_peers", from.score_peers)?,
             was_promoted: from.was_promoted,
             has_wrong_role: from.has_wrong_role,

@@ -12,7 +12,10 @@ use std::{
 };
 
 use futures_util::StreamExt;
-use openraft::{Raft, raft::WriteResult};
+use openraft::{
+    Raft,
+    raft::{WriteOption, WriteResult},
+};
 use tokio::{
     runtime::Handle,
     sync::{Notify, mpsc, oneshot},
@@ -76,7 +79,7 @@ async fn propose<M: Machine>(
     while receiver.recv_many(&mut batch, MAX_BATCH_CHANGES).await > 0 {
         let (changes, callers): (Vec<_>, Vec<_>) = batch.drain(..).unzip();
         let size = changes.len();
-        let Ok(mut results) = raft.client_write_many(changes).await else { return };
+        let Ok(mut results) = raft.client_write_many(changes, WriteOption::default()).await else { return };
         let responder = tokio::spawn(async move {
             for caller in callers {
                 let Some(Ok(result)) = results.next().await else { return };

@@ -26,8 +26,8 @@ use tokio::time::timeout_at;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{
-    Consensus, Inner, batch::Batcher, compaction, heartbeat, leader::LeaderMonitor, notifier::Publisher,
-    running::ActiveRaft, state,
+    Consensus, Inner, batch::Batcher, compaction, leader::LeaderMonitor, notifier::Publisher, running::ActiveRaft,
+    state,
 };
 use crate::{
     bulk::{self, Bulk},
@@ -64,7 +64,9 @@ impl<M: Machine> Consensus<M> {
             Ok(()) => {}
             // The node already has a log of the same cluster.
             Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {}
-            Err(RaftError::APIError(InitializeError::NotInMembers(_))) => return Err(Error::NotAVoter),
+            Err(RaftError::APIError(InitializeError::NotInMembers(_) | InitializeError::InvalidMembership(_))) => {
+                return Err(Error::NotAVoter);
+            }
             Err(RaftError::Fatal(error)) => return Err(inner.report_failure(error)),
         }
         // The library handles calls in order, so the first entry is on the disk when this call returns. Its metrics may
@@ -213,8 +215,7 @@ impl<M: Machine> Inner<M> {
             self.bulk.clone(),
             self.options.log_bytes,
         );
-        let heartbeat = heartbeat::run(raft.clone(), self.options.heartbeat);
-        let _tasks = [self.runtime.spawn(compaction), self.runtime.spawn(heartbeat)].map(AbortOnDropHandle::new);
+        let _compaction = AbortOnDropHandle::new(self.runtime.spawn(compaction));
         let (observer, batcher) = (AbortOnDropHandle::new(observer), Batcher::start(raft.clone(), &self.runtime));
         let running = ActiveRaft {
             cluster,
@@ -226,7 +227,7 @@ impl<M: Machine> Inner<M> {
             probes: <_>::default(),
             writer,
             observer,
-            _tasks,
+            _compaction,
         };
         *self.running.write().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(running));
         self.publish();

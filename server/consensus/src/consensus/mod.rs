@@ -15,7 +15,6 @@
 
 mod batch;
 mod compaction;
-mod heartbeat;
 mod leader;
 mod lifecycle;
 mod notifier;

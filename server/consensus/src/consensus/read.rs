@@ -13,11 +13,7 @@ use std::{
 };
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
-use openraft::{
-    ReadPolicy, ServerState,
-    async_runtime::watch::WatchReceiver as _,
-    raft::{AppendEntriesRequest, AppendEntriesResponse},
-};
+use openraft::{ReadPolicy, ServerState, async_runtime::watch::WatchReceiver as _, raft::AppendEntriesRequest};
 use quorate_core::types::NodeId;
 use tokio::sync::Mutex;
 
@@ -25,7 +21,7 @@ use super::{Consensus, propose::Refusal, running::ActiveRaft};
 use crate::{
     error::ProposeError,
     machine::Machine,
-    net::message::{Reply, Request},
+    net::message::{AppendReply, Reply, Request},
     raft::{self, Peer, Vote, codec},
 };
 
@@ -116,7 +112,7 @@ impl<M: Machine> Consensus<M> {
         let probe = Request::Append(probe);
         let ask = async |voter: Peer| {
             let reply = self.0.rpc.call(running.cluster, voter.into(), &probe, self.0.options.lease).await;
-            matches!(reply, Ok(Reply::Append(AppendEntriesResponse::Success))).then_some(voter)
+            matches!(reply, Ok(Reply::Append(AppendReply::Success))).then_some(voter)
         };
         let mut others: BTreeSet<Peer> = lead.voters.iter().flatten().copied().collect();
         others.remove(&self.0.me.id.into());
@@ -157,6 +153,6 @@ impl<M: Machine> Consensus<M> {
         let is_probe = probe.prev_log_id.is_none() && probe.leader_commit.is_none() && probe.entries.is_empty();
         is_probe
             && probe.vote.leader_id.term == running.writer.term()
-            && self.0.rpc.try_respond(running.cluster, from, number, &Reply::Append(AppendEntriesResponse::Success))
+            && self.0.rpc.try_respond(running.cluster, from, number, &Reply::Append(AppendReply::Success))
     }
 }

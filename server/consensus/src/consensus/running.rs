@@ -28,7 +28,7 @@ pub(super) struct ActiveRaft<M: Machine> {
     pub probes: ProbeRounds,
     pub writer: DiskWriter,
     pub observer: AbortOnDropHandle<()>,
-    pub _tasks: [AbortOnDropHandle<()>; 2],
+    pub _compaction: AbortOnDropHandle<()>,
 }
 
 impl<M: Machine> ActiveRaft<M> {

@@ -29,7 +29,7 @@ pub(super) fn from_metrics(cluster: ClusterUid, me: NodeId, metrics: &RaftMetric
         leading: metrics.state == ServerState::Leader && leader == Some(me) && applied_term == metrics.current_term,
         voters: sets.map(|set| set.iter().map(name).collect::<BTreeMap<_, _>>()).collect(),
         voters_index: metrics.membership_config.log_id().map_or(0, |id| id.index),
-        learners: members.learner_ids().map(|id| name(&id)).collect(),
+        learners: members.non_write_voter_ids().map(|id| name(&id)).collect(),
         last: (0, 0),
     }
 }

@@ -135,7 +135,7 @@ fn diff_members(
     target: &BTreeMap<Peer, NodeInfo>,
 ) -> (BTreeSet<Peer>, BTreeMap<Peer, NodeInfo>) {
     let members = metrics.membership_config.membership();
-    let obsolete = members.learner_ids().filter(|id| !target.contains_key(id)).collect();
+    let obsolete = members.non_write_voter_ids().filter(|id| !target.contains_key(id)).collect();
     let is_missing = |(id, _): &(&Peer, &NodeInfo)| members.get_node(id).is_none();
     let missing = target.iter().filter(is_missing).map(|(id, label)| (*id, label.clone())).collect();
     (obsolete, missing)

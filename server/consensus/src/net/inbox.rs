@@ -34,7 +34,7 @@ use crate::{
     lock::lock,
     machine::Machine,
     opaque::Opaque,
-    raft::{LogId, Types, codec},
+    raft::{LogId, Types, Vote, codec},
     replica::{Applier, Replica},
     warn::warn_once,
 };
@@ -179,6 +179,10 @@ async fn serve_peer<M: Machine>(
 }
 
 impl<M: Machine> RequestHandler<M> {
+    fn vote(&self) -> Vote {
+        self.raft.metrics().borrow_watched().vote
+    }
+
     fn missing_index(&self) -> Option<u64> {
         let applied = self.bulk.as_ref()?.applied_index();
         (self.raft.metrics().borrow_watched().last_log_index.unwrap_or(0) < applied).then_some(applied)
@@ -196,13 +200,17 @@ impl<M: Machine> RequestHandler<M> {
         let reply = match request {
             // The leader sends the entries again after its timeout.
             Request::Append(append) if !self.has_room_for(&append).await => None,
-            Request::Append(append) => self.raft.append_entries(append).await.ok().map(Reply::Append),
-            Request::Vote(vote) => self.raft.vote(vote).await.ok().map(Reply::Vote),
-            Request::PreVote(vote) => self.raft.pre_vote(vote).await.ok().map(Reply::Vote),
+            Request::Append(append) => {
+                self.raft.append_entries(append).await.ok().map(|result| Reply::Append(result.into()))
+            }
+            Request::Vote(candidate) => self.raft.vote(candidate.into_request(self.vote())).await.ok().map(Reply::Vote),
+            Request::PreVote(candidate) => {
+                self.raft.pre_vote(candidate.into_request(self.vote())).await.ok().map(Reply::Vote)
+            }
             Request::Transfer(transfer) => self.raft.handle_transfer_leader(transfer).await.ok().map(Reply::Transfer),
             Request::SnapshotHead { vote, meta, size, checksum, bulk } => match self.prepare_bulk(bulk).await {
                 Ok(bulk) => {
-                    let current_vote = self.raft.metrics().borrow_watched().vote;
+                    let current_vote = self.vote();
                     let step =
                         receive::begin(&mut lock(&self.incoming), current_vote, (vote, meta), (size, checksum), bulk);
                     self.run_step(step).await.map(Reply::Snapshot)
@@ -214,7 +222,7 @@ impl<M: Machine> RequestHandler<M> {
                 self.run_step(step).await.map(Reply::Snapshot)
             }
             Request::SnapshotPiece { offset, bytes } => {
-                let current_vote = self.raft.metrics().borrow_watched().vote;
+                let current_vote = self.vote();
                 let step = receive::on_piece(&mut lock(&self.incoming), from.into(), current_vote, offset, &bytes);
                 self.run_step(step).await.map(Reply::Snapshot)
             }
@@ -241,7 +249,7 @@ impl<M: Machine> RequestHandler<M> {
     /// Ends the lease of a leader that asks for votes. Such a leader has restarted, and need not wait until its own
     /// lease expires.
     async fn end_lease_of(&self, candidate: NodeId) {
-        let vote = self.raft.metrics().borrow_watched().vote;
+        let vote = self.vote();
         if vote.committed && vote.leader_id.voted_for == candidate.into() {
             // When the library has stopped there is no answer to the request either.
             let _ = self.raft.handle_transfer_leader(TransferLeaderRequest::new(vote, candidate.into(), None)).await;
@@ -261,7 +269,7 @@ impl<M: Machine> RequestHandler<M> {
     }
 
     async fn receive_bulk_piece(&self, from: NodeId, number: u64, bytes: Vec<u8>) -> NextStep {
-        let current_vote = self.raft.metrics().borrow_watched().vote;
+        let current_vote = self.vote();
         let mut bulk = match receive::take_bulk_receiver(&mut lock(&self.incoming), from.into(), current_vote, number) {
             Ok(bulk) => bulk,
             Err(receipt) => return NextStep::Respond(receipt),

@@ -16,14 +16,14 @@ use openraft::{
     errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable},
     network::{RPCOption, RPCTypes, stream_append_sequential, v2::RaftNetworkV2},
     raft::{
-        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
+        AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
         TransferLeaderResponse, VoteRequest, VoteResponse,
     },
 };
 
 use super::{
     commits,
-    message::{Receipt, Reply, Request},
+    message::{AppendReply, Receipt, Reply, Request},
     rpc::{CallError, Rpc},
 };
 use crate::{
@@ -82,19 +82,19 @@ impl Link {
         self.call_with_timeout(action, request, self.factory.options.request_timeout).await
     }
 
-    async fn append(
-        &self,
-        request: AppendEntriesRequest<Types>,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+    async fn append(&self, request: AppendEntriesRequest<Types>) -> Result<AppendResult<Types>, RPCError<Types>> {
         self.factory.announced_commit.fetch_max(request.leader_commit.map_or(0, |id| id.index), Ordering::SeqCst);
-        let is_first = request.prev_log_id.is_none();
+        let previous = request.prev_log_id;
+        let last = request.entries.last().map(|entry| entry.log_id).or(previous);
         let request = Request::Append(request);
         match self.call(RPCTypes::AppendEntries, &request).await? {
-            // There is nothing before the first entry that could differ.
-            Reply::Append(AppendEntriesResponse::Conflict) if is_first => {
-                Err(protocol_error("a conflict before the first entry"))
+            Reply::Append(AppendReply::Success) => Ok(Ok(last)),
+            Reply::Append(AppendReply::Conflict) => {
+                // There is nothing before the first entry that could differ.
+                let log_id = previous.ok_or_else(|| protocol_error("a conflict before the first entry"))?;
+                Ok(Err(AppendError::Conflict { log_id, hint: None }))
             }
-            Reply::Append(reply) => Ok(reply),
+            Reply::Append(AppendReply::HigherVote(vote)) => Ok(Err(AppendError::HigherVote(vote))),
             _ => Err(protocol_error("another answer than one to entries")),
         }
     }
@@ -166,7 +166,7 @@ impl RaftNetworkV2<Types> for Link {
         &mut self,
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
         // A new leader finds the end of a follower's log by sending entries that the follower may have. On a slow link, large
         // ones would delay the first commit for a long time. A follower that has the last large one needs only the rest.
         let split_index = if self.has_accepted_new_entries {
@@ -182,11 +182,11 @@ impl RaftNetworkV2<Types> for Link {
             leader_commit: request.leader_commit,
         };
         let response = self.append(rest).await?;
-        if !response.is_conflict() {
+        if !matches!(response, Err(AppendError::Conflict { .. })) {
             return Ok(response);
         }
         let response = self.append(request).await?;
-        self.has_accepted_new_entries = response.is_success();
+        self.has_accepted_new_entries = response.is_ok();
         Ok(response)
     }
 
@@ -194,7 +194,7 @@ impl RaftNetworkV2<Types> for Link {
         &'s mut self,
         requests: S,
         option: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<Types>, RPCError<Types>>>, RPCError<Types>>>
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<Types>, RPCError<Types>>>, RPCError<Types>>>
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
     {
@@ -206,7 +206,7 @@ impl RaftNetworkV2<Types> for Link {
         request: VoteRequest<Types>,
         _: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        match self.call(RPCTypes::Vote, &Request::Vote(request)).await? {
+        match self.call(RPCTypes::Vote, &Request::Vote(request.into())).await? {
             Reply::Vote(reply) => Ok(reply),
             _ => Err(protocol_error("another answer than a vote")),
         }
@@ -217,7 +217,7 @@ impl RaftNetworkV2<Types> for Link {
         request: VoteRequest<Types>,
         _: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        match self.call(RPCTypes::Vote, &Request::PreVote(request)).await? {
+        match self.call(RPCTypes::Vote, &Request::PreVote(request.into())).await? {
             Reply::Vote(reply) => Ok(reply),
             _ => Err(protocol_error("another answer than a vote")),
         }

@@ -1,13 +1,15 @@
 //! The requests and replies that consensus nodes exchange.
+//!
+//! Agents of different releases exchange them during an upgrade, so their encoding must not change with openraft.
 
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
     VoteResponse,
 };
 use quorate_core::types::NodeId;
 use serde::{Deserialize, Serialize};
 
-use crate::raft::{Entry, Peer, SnapshotMeta, Types, Vote};
+use crate::raft::{Entry, LogId, Peer, SnapshotMeta, Types, Vote};
 
 /// A request to another node.
 #[derive(Serialize, Deserialize)]
@@ -15,9 +17,9 @@ pub(crate) enum Request {
     /// Appends entries, or is only a heartbeat of the leader.
     Append(AppendEntriesRequest<Types>),
     /// Asks for a vote.
-    Vote(VoteRequest<Types>),
+    Vote(Candidacy),
     /// Asks whether the node would grant its vote.
-    PreVote(VoteRequest<Types>),
+    PreVote(Candidacy),
     /// Transfers the leadership to another node.
     Transfer(TransferLeaderRequest<Types>),
     /// A snapshot follows.
@@ -46,10 +48,57 @@ pub(crate) enum Request {
 /// The reply to a request.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Reply {
-    Append(AppendEntriesResponse<Types>),
+    Append(AppendReply),
     Vote(VoteResponse<Types>),
     Transfer(TransferLeaderResponse<Types>),
     Snapshot(Receipt),
+}
+
+/// A request for a vote.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Candidacy {
+    pub vote: Vote,
+    pub last_log_id: Option<LogId>,
+    /// Whether the leader of the previous term has asked the candidate to take over.
+    #[serde(default)]
+    leadership_transfer: bool,
+}
+
+impl From<VoteRequest<Types>> for Candidacy {
+    fn from(VoteRequest { vote, last_log_id, leadership_transfer_from }: VoteRequest<Types>) -> Self {
+        Self { vote, last_log_id, leadership_transfer: leadership_transfer_from.is_some() }
+    }
+}
+
+impl Candidacy {
+    /// Returns the request for a voter with the vote `own`. A transfer overrides only the lease of the leader that began it.
+    pub(crate) fn into_request(self, own: Vote) -> VoteRequest<Types> {
+        let Self { vote, last_log_id, leadership_transfer } = self;
+        let follows_previous_leader = own.committed && own.leader_id.term.checked_add(1) == Some(vote.leader_id.term);
+        let leadership_transfer_from = (leadership_transfer && follows_previous_leader).then_some(own);
+        VoteRequest { vote, last_log_id, leadership_transfer_from }
+    }
+}
+
+/// The reply to entries or a heartbeat.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum AppendReply {
+    /// The follower has all entries of the request.
+    Success,
+    /// The follower lacks the entry before them.
+    Conflict,
+    /// The follower has this vote, which is higher than that of the sender.
+    HigherVote(Vote),
+}
+
+impl From<AppendResult<Types>> for AppendReply {
+    fn from(result: AppendResult<Types>) -> Self {
+        match result {
+            Ok(_) => Self::Success,
+            Err(AppendError::Conflict { log_id: _, hint: _ }) => Self::Conflict,
+            Err(AppendError::HigherVote(vote)) => Self::HigherVote(vote),
+        }
+    }
 }
 
 /// The receiver's progress with a snapshot.
@@ -102,4 +151,47 @@ fn has_consecutive_entries(append: &AppendEntriesRequest<Types>) -> bool {
         previous = Some(*log_id);
         follows && log_id.leader_id.term <= append.vote.leader_id.term
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use openraft::impls::leader_id_std::LeaderId;
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn vote(term: u64, node: u64, committed: bool) -> Vote {
+        Vote { leader_id: LeaderId { term, voted_for: node.into() }, committed }
+    }
+
+    fn encoded_vote(term: u64, node: u64, committed: bool) -> Value {
+        json!({ "leader_id": { "term": term, "voted_for": Peer::from(node).0 }, "committed": committed })
+    }
+
+    fn candidacy(leadership_transfer_from: Option<Vote>) -> Candidacy {
+        VoteRequest { vote: vote(5, 2, false), last_log_id: None, leadership_transfer_from }.into()
+    }
+
+    #[test]
+    fn messages_have_the_fields_that_releases_read() {
+        assert_eq!(
+            json!(Request::Vote(candidacy(Some(vote(4, 1, true))))),
+            json!({ "Vote": { "vote": encoded_vote(5, 2, false), "last_log_id": null, "leadership_transfer": true } })
+        );
+        let replies = [AppendReply::Success, AppendReply::Conflict, AppendReply::HigherVote(vote(4, 1, true))];
+        assert_eq!(
+            json!(replies.map(Reply::Append)),
+            json!([{ "Append": "Success" }, { "Append": "Conflict" }, { "Append": { "HigherVote": encoded_vote(4, 1, true) } }])
+        );
+    }
+
+    #[test]
+    fn transfer_overrides_only_the_lease_of_the_previous_term() {
+        let leader = vote(4, 1, true);
+        assert_eq!(candidacy(Some(leader)).into_request(leader).leadership_transfer_from, Some(leader));
+        assert_eq!(candidacy(None).into_request(leader).leadership_transfer_from, None);
+        for other in [vote(3, 3, true), vote(5, 3, true), vote(4, 3, false)] {
+            assert_eq!(candidacy(Some(leader)).into_request(other).leadership_transfer_from, None, "{other}");
+        }
+    }
 }

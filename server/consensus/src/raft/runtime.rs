@@ -1,8 +1,7 @@
 //! The async runtime for openraft: Tokio, without randomness and with longer timeouts.
 //!
 //! The library uses random numbers so that nodes do not all campaign at once, but no node campaigns by itself here. The
-//! only other use is the phase of its clock ticks. With a random phase no simulation would repeat, so the numbers are
-//! always the same.
+//! numbers are always the same, so that simulations repeat.
 
 use std::{future::Future, time::Duration};
 

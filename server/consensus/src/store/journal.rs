@@ -131,7 +131,7 @@ pub(super) fn initialize(file: &dyn StorageBackend, capacity: u64) -> io::Result
     for offset in (0..capacity).step_by(ZEROS.len()) {
         file.write(offset, &ZEROS[..ZEROS.len().min((capacity - offset) as usize)])?;
     }
-    file.sync_data()
+    Ok(file.sync_data()?)
 }
 
 /// The entries of a generation, in the order in which they were written, and the number of their frames.

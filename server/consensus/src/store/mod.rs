@@ -37,7 +37,7 @@ use std::{
 
 use quorate_core::types::NodeId;
 use quorate_paged_store::{CompactionPolicy, Files};
-use redb::{Database, Durability, ReadTransaction, ReadableDatabase, WriteTransaction};
+use redb::{CompactionMode, Database, Durability, ReadTransaction, ReadableDatabase, WriteTransaction};
 
 use self::{
     buffer::JournalBuffer,
@@ -218,7 +218,12 @@ impl Disk {
         if !is_needed || !policy.is_allowed() {
             return Ok(!is_needed);
         }
-        let compacted = self.database.write().unwrap_or_else(PoisonError::into_inner).as_mut().map(Database::compact);
+        let compacted = self
+            .database
+            .write()
+            .unwrap_or_else(PoisonError::into_inner)
+            .as_mut()
+            .map(|database| database.compact(CompactionMode::Balanced));
         policy.record(start, Some((files.disk_bytes(FILE), needed_bytes)));
         compacted.transpose().map(|_| true).map_err(|error| self.record_failure("compact", error.into()))
     }

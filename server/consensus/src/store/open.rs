@@ -58,7 +58,7 @@ impl OpenedDisk {
     ) -> Result<Self, OpenError> {
         let path = files.path(FILE);
         let config = DiskConfig::for_files(&files, options);
-        let length = files.open(FILE).and_then(|file| file.map(|file| file.len()).transpose());
+        let length = files.open(FILE).and_then(|file| Ok(file.map(|file| file.len()).transpose()?));
         if length.map_err(|error| StoreError::from(error).into_open_error(&path, me))?.is_none_or(|len| len == 0) {
             if options.must_exist {
                 return Err(OpenError::Missing { path });

@@ -50,14 +50,14 @@ impl Overlay {
 }
 
 impl StorageBackend for Overlay {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(lock(&self.state).len)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let state = lock(&self.state);
         if offset.checked_add(out.len() as u64).is_none_or(|end| end > state.len) {
-            return Err(io::ErrorKind::UnexpectedEof.into());
+            return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
         }
         for (page, page_offset, range) in split_by_page(offset, out.len()) {
             let size = range.len();
@@ -69,7 +69,7 @@ impl StorageBackend for Overlay {
         Ok(())
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         let mut state = lock(&self.state);
         // Bytes that are truncated and later regrown must be zero, also where the underlying storage has other data.
         let (first, last) = (len.min(state.len) / PAGE_BYTES, state.len.div_ceil(PAGE_BYTES));
@@ -86,11 +86,11 @@ impl StorageBackend for Overlay {
         Ok(())
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let mut state = lock(&self.state);
         state.len = state.len.max(offset + data.len() as u64);
         for (page, page_offset, range) in split_by_page(offset, data.len()) {
@@ -103,7 +103,7 @@ impl StorageBackend for Overlay {
         Ok(())
     }
 
-    fn close(&self) -> io::Result<()> {
+    fn close(&self) -> Result<(), BackendError> {
         for (start, end) in std::mem::take(&mut lock(&self.state).locked) {
             self.base.unlock_range(start, end).map_err(io::Error::other)?;
         }

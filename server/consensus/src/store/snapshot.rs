@@ -1,6 +1,6 @@
 //! Stores the last snapshot in the database, in pieces.
 
-use redb::{ReadTransaction, WriteTransaction};
+use redb::{ReadTransaction, ReadableTable as _, WriteTransaction};
 use serde::{Deserialize, Serialize};
 
 use super::{

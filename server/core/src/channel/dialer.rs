@@ -2,7 +2,7 @@
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
-use rand_core::RngCore;
+use rand_core::Rng;
 use rand_pcg::Pcg32;
 
 use crate::types::{Address, ConnId, Duration, Instant, NodeName};

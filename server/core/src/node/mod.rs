@@ -30,7 +30,7 @@ use alloc::{
     vec::Vec,
 };
 
-use rand_core::{RngCore, SeedableRng};
+use rand_core::{Rng, SeedableRng};
 use rand_pcg::Pcg32;
 
 use departure::Departure;

@@ -75,7 +75,6 @@ use crate::{
 /// is left.
 ///
 /// The working folder must be the folder of the instance. Call it from a program's `main` before any thread starts.
-#[must_use]
 pub fn main() -> ExitCode {
     match descriptors::close_inherited().map_err(|error| Refusal::System(error.to_string())).and_then(|()| start()) {
         Ok(machine) => {

@@ -39,7 +39,6 @@ struct State {
 }
 
 /// Runs the feeder in the working folder. Returns when no agent is connected and all devices are disarmed.
-#[must_use]
 pub fn main() -> ExitCode {
     if run().is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

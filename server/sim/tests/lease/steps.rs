@@ -73,8 +73,8 @@ impl World {
         for from in others(number) {
             push_if(steps, self.late_beats[from][number].is_some(), Step::ReceiveLate(from, number));
         }
-        for from in 0..NODES {
-            push_if(steps, self.stalled[from][number], Step::Unstall(from, number));
+        for (from, stalled) in self.stalled.iter().enumerate() {
+            push_if(steps, stalled[number], Step::Unstall(from, number));
         }
     }
 

@@ -78,7 +78,8 @@ impl Store {
         self.0.is_compacting.store(true, Ordering::SeqCst);
         let compacted = self.with_file(|file| {
             file.commit()?;
-            file.wait_exclusive(READER_TIMEOUT).map(redb::Database::compact).transpose().map_err(storage_error)
+            let compact = |database: &mut redb::Database| database.compact(redb::CompactionMode::Balanced);
+            file.wait_exclusive(READER_TIMEOUT).map(compact).transpose().map_err(storage_error)
         });
         self.0.is_compacting.store(false, Ordering::SeqCst);
         // A failure counts as an attempt, so that a full disk is not tried again and again.

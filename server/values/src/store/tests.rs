@@ -323,7 +323,7 @@ fn d5_rebuild_keeps_concurrent_changes_and_aborts_on_restore() {
     let folder = tempfile::tempdir().unwrap();
     let (store, reference) = (Store::open(folder.path(), CACHE_BYTES).unwrap(), Store::in_memory().unwrap());
     let change = |index: u64| {
-        let content = Some(vec![index as u8; index as usize * 37 % 9000]).filter(|_| !index.is_multiple_of(5));
+        let content = (!index.is_multiple_of(5)).then(|| vec![index as u8; index as usize * 37 % 9000]);
         let change = ValuesChange {
             id: Some(index.to_string().into()),
             ..set(&format!("v/{}", index % 97), content.as_deref())

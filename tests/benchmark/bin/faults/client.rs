@@ -78,7 +78,7 @@ impl Client {
 
 async fn write(psql: Psql, confirmed: ConfirmedRows) {
     let mut ticks = tokio::time::interval(WRITE_INTERVAL);
-    for row in 0.. {
+    for row in 0..u64::MAX {
         ticks.tick().await;
         let (psql, confirmed) = (psql.clone(), confirmed.clone());
         tokio::spawn(async move {

@@ -50,7 +50,7 @@ pub(super) async fn set(caller: &Caller, request: SetAttributeRequest) -> Result
     caller.use_features(Features::ROLES).await?;
     let query = AttributeQuery { name: given.name, node: given.node_name };
     let known = read(caller, query.clone()).await?;
-    let value = Some(given.value).filter(|_| !request.delete);
+    let value = (!request.delete).then_some(given.value);
     // Resource agents write their scores in each `monitor`.
     let is_same = |entry: &&StoredAttribute| entry.node == query.node && entry.until_reboot == key.until_reboot;
     if known.attributes.iter().find(is_same).and_then(|entry| entry.value.as_ref()) == value.as_ref() {

@@ -8,7 +8,6 @@ use quorate_processes::{Action, kill_processes, notify, run_action};
 const ROLE_VARIABLES: [&str; 2] = ["QUORATE_TOKEN", "QUORATE_EPOCH"];
 
 /// Runs the command. The reason of a failure goes to the log and to the runner.
-#[must_use]
 pub fn main() -> ExitCode {
     let arguments: Vec<String> = env::args().skip(2).collect();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();

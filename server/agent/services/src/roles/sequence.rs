@@ -55,7 +55,6 @@ struct Resource {
 }
 
 /// Runs a sequence, and exits with the code of the action that decides it.
-#[must_use]
 pub fn main() -> ExitCode {
     run()
         .unwrap_or_else(|reason| {

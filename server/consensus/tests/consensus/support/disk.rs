@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use quorate_consensus::{Backends, StorageBackend};
+use quorate_consensus::{BackendError, Backends, StorageBackend};
 
 #[derive(Debug, Clone)]
 enum Step {
@@ -194,32 +194,32 @@ impl Disk {
 }
 
 impl StorageBackend for File {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.0.0.lock().unwrap().files[self.1].current.len() as u64)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let inner = self.0.0.lock().unwrap();
         let part = inner.files[self.1].current.get(offset as usize..offset as usize + out.len());
-        out.copy_from_slice(part.ok_or(io::ErrorKind::UnexpectedEof)?);
+        out.copy_from_slice(part.ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))?);
         Ok(())
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         let mut inner = self.0.0.lock().unwrap();
         inner.tick()?;
         if inner.capacity.is_some_and(|capacity| len > capacity) {
-            return Err(io::ErrorKind::StorageFull.into());
+            return Err(io::Error::from(io::ErrorKind::StorageFull).into());
         }
         inner.files[self.1].put(Step::Len(len));
         Ok(())
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         let mut inner = self.0.0.lock().unwrap();
         inner.tick()?;
         if inner.broken {
-            return Err(io::Error::other("the disk does not answer"));
+            return Err(io::Error::other("the disk does not answer").into());
         }
         if !inner.ignores_syncs {
             let file = &mut inner.files[self.1];
@@ -228,7 +228,7 @@ impl StorageBackend for File {
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let mut inner = self.0.0.lock().unwrap();
         inner.tick()?;
         inner.files[self.1].put(Step::Write(offset, data.to_vec()));

@@ -118,7 +118,7 @@ impl Primary {
         let Some((replicas, rules)) = self.single_role_with_score(role) else { return };
         let found = self.units_in(replicas, &[UnitState::Ready]).filter_map(|(unit, node)| {
             let score = self.last_score(replicas, rules, node).filter(|_| filter(self, unit, node))?;
-            let score = Some(score).filter(|_| !self.fails_elsewhere(role, node));
+            let score = (!self.fails_elsewhere(role, node)).then_some(score);
             Some(FailedHandover { replica: (unit.slot.clone(), node.clone()), score, can_return: true })
         });
         let best = found.filter(|handover| self.is_still_needed(role, handover)).max_by_key(|handover| handover.score);

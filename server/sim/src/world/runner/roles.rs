@@ -311,7 +311,7 @@ impl World {
     }
 
     fn print_score(&mut self, host: usize, process: &Process, score: i64) {
-        let score = Some(score).filter(|_| !self.roles.fails(0.02));
+        let score = (!self.roles.fails(0.02)).then_some(score);
         let replica = &mut self.roles.replicas[host];
         if score.min(replica.score) < Some(0) {
             replica.unfit_at = self.time;

@@ -2,7 +2,7 @@
 
 use alloc::{collections::BTreeMap, vec};
 
-use rand_core::{RngCore, SeedableRng};
+use rand_core::{Rng, SeedableRng};
 use rand_pcg::Pcg32;
 
 use super::*;
