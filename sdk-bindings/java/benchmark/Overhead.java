@@ -3,7 +3,9 @@ import io.grpc.Context;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
-import io.grpc.netty.shaded.io.netty.channel.nio.NioEventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.MultiThreadIoEventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.nio.NioIoHandler;
 import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioSocketChannel;
 import io.quorate.Client;
 import io.quorate.Session;
@@ -63,7 +65,7 @@ final class Overhead {
             System.err.println("usage: Overhead HOST:PORT");
             System.exit(2);
         }
-        NioEventLoopGroup loop = new NioEventLoopGroup(1);
+        EventLoopGroup loop = new MultiThreadIoEventLoopGroup(1, NioIoHandler.newFactory());
         ManagedChannel channel = open(args[0], loop);
         try (Client client = new Client(List.of(args[0]))) {
             System.out.println(new Overhead(channel, client).measure());
@@ -74,7 +76,7 @@ final class Overhead {
     }
 
     /** Uses the same options and one thread, like the SDK. */
-    private static ManagedChannel open(String endpoint, NioEventLoopGroup loop) {
+    private static ManagedChannel open(String endpoint, EventLoopGroup loop) {
         return NettyChannelBuilder.forTarget("dns:///" + endpoint, InsecureChannelCredentials.create())
                 .eventLoopGroup(loop)
                 .executor(loop)

@@ -304,16 +304,15 @@ final class Driver {
         given(args, "cursor").map(JsonElement::getAsString).ifPresent(builder::cursor);
         WatchOptions options = builder.build();
         Client client = client(args);
-        Watch<? extends Message> watch =
-                switch (text(args, "kind")) {
-                    case "names" -> client.names().watch(path, options);
-                    case "values" -> client.values().watch(path, options, ValueSteps.watchOptions(args));
-                    case "events" -> client.events().watch(List.of(), path, options);
-                    case "membership" -> client.membership().watch(options);
-                    case "leader" -> client.elections().observe(path);
-                    case "barrier" -> client.barriers().watch(path);
-                    default -> throw new IllegalArgumentException("no such watch");
-                };
+        Watch<? extends Message> watch = switch (text(args, "kind")) {
+            case "names" -> client.names().watch(path, options);
+            case "values" -> client.values().watch(path, options, ValueSteps.watchOptions(args));
+            case "events" -> client.events().watch(List.of(), path, options);
+            case "membership" -> client.membership().watch(options);
+            case "leader" -> client.elections().observe(path);
+            case "barrier" -> client.barriers().watch(path);
+            default -> throw new IllegalArgumentException("no such watch");
+        };
         watches.put(text(args, "watch"), watch);
         return NOTHING;
     }

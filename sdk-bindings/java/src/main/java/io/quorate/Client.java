@@ -191,8 +191,9 @@ public final class Client implements AutoCloseable {
                 .setConsistency(Consistency.CONSISTENCY_LOCAL)
                 .setPageSize(1)
                 .build();
-        return Futures.outward(pool.ask(stubs -> stubs.names().listNames(request)), answer -> answer.getHeader()
-                .getFiltered());
+        return Futures.outward(
+                pool.ask(stubs -> stubs.names().listNames(request)),
+                answer -> answer.getHeader().getFiltered());
     }
 
     /**

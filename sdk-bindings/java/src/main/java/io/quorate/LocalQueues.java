@@ -151,7 +151,7 @@ final class LocalQueues {
         }
         List<QueueEntry> ready = new ArrayList<>();
         for (QueueEntry entry : queue(key)) {
-            if (!ready.isEmpty() && !(entry.shared && ready.get(0).shared)) {
+            if (!ready.isEmpty() && !(entry.shared && ready.getFirst().shared)) {
                 break;
             }
             ready.add(entry);

@@ -5,7 +5,9 @@ import io.grpc.Channel;
 import io.grpc.ClientInterceptors;
 import io.grpc.ManagedChannel;
 import io.grpc.StatusRuntimeException;
-import io.grpc.netty.shaded.io.netty.channel.nio.NioEventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.MultiThreadIoEventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.nio.NioIoHandler;
 import io.quorate.QuorateException.BadOptions;
 import io.quorate.QuorateException.Closed;
 import io.quorate.QuorateException.Refused;
@@ -50,7 +52,8 @@ final class Pool {
     private final Optional<CurrentKey> key;
     private final List<Endpoint> endpoints = new ArrayList<>();
     private final Set<Thread> threads = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
-    private final NioEventLoopGroup loop = new NioEventLoopGroup(1, daemon("quorate client"));
+    private final EventLoopGroup loop =
+            new MultiThreadIoEventLoopGroup(1, daemon("quorate client"), NioIoHandler.newFactory());
     private final ExecutorService lookups = new ThreadPoolExecutor(
             0, Integer.MAX_VALUE, 1, TimeUnit.SECONDS, new SynchronousQueue<>(), daemon("quorate lookup"));
     private final Set<Part> parts = ConcurrentHashMap.newKeySet();

@@ -114,8 +114,8 @@ final class TlsFiles {
         return !chain.isEmpty()
                 && !keys.isEmpty()
                 && arePair(
-                        chain.get(0).getPublicKey(),
-                        Base64.getMimeDecoder().decode(keys.get(0).group(2)));
+                        chain.getFirst().getPublicKey(),
+                        Base64.getMimeDecoder().decode(keys.getFirst().group(2)));
     }
 
     private static boolean arePair(PublicKey shown, byte[] secret) throws GeneralSecurityException {

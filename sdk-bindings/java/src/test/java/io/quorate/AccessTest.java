@@ -18,7 +18,9 @@ import io.grpc.Status;
 import io.grpc.StatusException;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import io.grpc.netty.shaded.io.netty.channel.ChannelOption;
-import io.grpc.netty.shaded.io.netty.channel.nio.NioEventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.MultiThreadIoEventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.nio.NioIoHandler;
 import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioServerDomainSocketChannel;
 import io.grpc.protobuf.StatusProto;
 import io.quorate.QuorateException.AccessDenied;
@@ -96,8 +98,9 @@ final class AccessTest {
         Path file = folder.resolve("key");
         for (String content : List.of("secret\nsecret", "secret\u00e4", "x".repeat(513))) {
             fails("malformed", () -> KeySource.text(content));
-            fails("malformed", () -> KeySource.file(Files.writeString(file, content))
-                    .load(null));
+            fails(
+                    "malformed",
+                    () -> KeySource.file(Files.writeString(file, content)).load(null));
         }
         Files.writeString(file, "\r\n");
         fails("empty", () -> KeySource.environment().load(file.toString()));
@@ -121,7 +124,7 @@ final class AccessTest {
     private void refused(Status.Code code, String reason, Class<? extends QuorateException> kind) throws Exception {
         Path socket = folder.resolve(reason + " #%41");
         List<String> shown = new CopyOnWriteArrayList<>();
-        NioEventLoopGroup loop = new NioEventLoopGroup(1);
+        EventLoopGroup loop = new MultiThreadIoEventLoopGroup(1, NioIoHandler.newFactory());
         Server server = NettyServerBuilder.forAddress(UnixDomainSocketAddress.of(socket))
                 .channelType(NioServerDomainSocketChannel.class)
                 .withChildOption(ChannelOption.SO_KEEPALIVE, null)

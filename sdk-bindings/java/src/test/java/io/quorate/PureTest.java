@@ -233,9 +233,11 @@ final class PureTest {
         assertEquals(List.of("[::1]:7401"), options(" [::1]:7401").endpoints());
         assertEquals(
                 "callTimeout must not be null",
-                assertThrows(NullPointerException.class, () -> ClientOptions.builder("n1:1")
-                                .callTimeout(null)
-                                .build())
+                assertThrows(
+                                NullPointerException.class,
+                                () -> ClientOptions.builder("n1:1")
+                                        .callTimeout(null)
+                                        .build())
                         .getMessage());
         assertTrue(assertThrows(
                         BadOptions.class, () -> ClientOptions.builder("n1:1").at("e u"))

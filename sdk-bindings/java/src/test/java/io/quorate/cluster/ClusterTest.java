@@ -124,8 +124,9 @@ final class ClusterTest {
     void eachCallNamesItsLevel() {
         ClientOptions options = ClientOptions.builder(ENDPOINTS).at("nowhere").build();
         try (Client client = new Client(options)) {
-            String why = assertThrows(QuorateException.BadRequest.class, () -> client.membership()
-                            .view())
+            String why = assertThrows(
+                            QuorateException.BadRequest.class,
+                            () -> client.membership().view())
                     .getMessage();
             assertTrue(why.contains("names no level that this agent knows"), why);
         }

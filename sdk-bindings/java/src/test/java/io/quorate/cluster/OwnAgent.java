@@ -14,8 +14,7 @@ import java.util.List;
 
 /** A cluster of one node for one test. QUORATE_TEST_PROGRAMS names the folder with the programs. */
 final class OwnAgent implements AutoCloseable {
-    private static final String CONFIG =
-            """
+    private static final String CONFIG = """
             cluster = "own"
             node_name = "n1"
             data_dir = "%s/data"
