@@ -145,8 +145,7 @@ func (r Reason) Error() string { return string(r) }
 // ReasonOf returns the first documented reason that an agent gave; empty if no agent gave one. If the outcome is
 // unknown, [ErrOutcomeUnknown] replaces a reason that promises no change.
 func ReasonOf(err error) Reason {
-	var refused *RefusedError
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*RefusedError](err); ok {
 		return refused.Reason
 	}
 	var tried interface{ reason() Reason }

@@ -24,8 +24,8 @@ type failure struct {
 func failed(endpoint string, err error) failure {
 	said, isStatus := status.FromError(err)
 	f := failure{
-		RefusedError: RefusedError{Endpoint: endpoint, Code: said.Code(), Message: said.Message()},
-		isLocal:      !isStatus || strings.HasPrefix(said.Message(), "grpc: "),
+		Endpoint: endpoint, Code: said.Code(), Message: said.Message(),
+		isLocal: !isStatus || strings.HasPrefix(said.Message(), "grpc: "),
 	}
 	for _, detail := range said.Details() {
 		if info, ok := detail.(*errdetails.ErrorInfo); ok && info.GetDomain() == errorDomain {

@@ -1,18 +1,18 @@
 // Only a name: nothing is published at this address yet. Programs import the SDK by it, so it stays. README.md shows how to install.
 module github.com/quorate/quorate/sdk-bindings/go
 
-go 1.25.0
+go 1.27.0
 
 require (
 	// CLOCK_BOOTTIME.
-	golang.org/x/sys v0.46.0
+	golang.org/x/sys v0.51.0
 	// google.rpc.ErrorInfo, in which agents put the reason of an error.
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20260414002931-afd174a4e478
-	google.golang.org/grpc v1.82.1
+	google.golang.org/genproto/googleapis/rpc v0.0.0-20261221170044-6871568f69e5
+	google.golang.org/grpc v1.86.0
 	google.golang.org/protobuf v1.36.12
 )
 
 require (
-	golang.org/x/net v0.56.0 // indirect
-	golang.org/x/text v0.39.0 // indirect
+	golang.org/x/net v0.65.0 // indirect
+	golang.org/x/text v0.45.0 // indirect
 )
