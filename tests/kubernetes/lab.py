@@ -1,7 +1,5 @@
 """The folder, network, processes and threads of the check."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import threading
@@ -9,7 +7,6 @@ import time
 import traceback
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
 
 HERE = Path(__file__).resolve().parent
 CHECKOUT = HERE.parents[1]
@@ -20,7 +17,6 @@ GATEWAY = "10.244.0.1"
 LIMIT = 90.0
 """Seconds that a condition may take."""
 
-T = TypeVar("T")
 
 _failures: list[str] = []
 
@@ -84,7 +80,7 @@ def background(task: Callable[[], object]) -> threading.Thread:
     return thread
 
 
-def until(description: str, condition: Callable[[], T | None]) -> T:
+def until[T](description: str, condition: Callable[[], T | None]) -> T:
     """Repeats a condition until it returns a true value without a failure, and returns that value."""
     end = time.monotonic() + LIMIT
     while True:

@@ -48,7 +48,6 @@ def is_like(shown: str, printed: str) -> bool:
 
 def names(shown: str, printed: str) -> Names:
     """What later commands may name: ids, folders, numbers with several digits."""
-
     called, really = list(TOKEN.finditer(shown)), list(TOKEN.finditer(printed))
     if [token.lastgroup for token in called] != [token.lastgroup for token in really]:
         return {}

@@ -1,7 +1,5 @@
 """The calls and watches that are compared, for asyncio. `sync_ways.py` is made from `aio_ways.py`."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import AsyncIterable
 

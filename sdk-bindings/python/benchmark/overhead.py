@@ -1,7 +1,5 @@
 """Measures the overhead of the Python SDK for each call and each watched event, compared with the generated stub."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sys

@@ -1,8 +1,6 @@
 # Made from benchmark/aio_ways.py by tools/make_sync.py. Do not edit.
 """The calls and watches that are compared, for synchronous programs. `sync_ways.py` is made from `aio_ways.py`."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable
 

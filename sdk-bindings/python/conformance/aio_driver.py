@@ -3,8 +3,6 @@
 tests/conformance/README.md describes its operations.
 """
 
-from __future__ import annotations
-
 import sys
 import threading
 from collections.abc import Awaitable, Callable

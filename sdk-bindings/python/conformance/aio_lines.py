@@ -1,19 +1,15 @@
 """The steps and answers of a driver, with asyncio. `sync_lines.py` does the same with threads."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import threading
 from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
+from typing import Any
 
 from lines import answer, failed, read
 
-T = TypeVar("T")
 
-
-async def within(timeout: float, call: Callable[[], Coroutine[Any, Any, T]]) -> T:
+async def within[T](timeout: float, call: Callable[[], Coroutine[Any, Any, T]]) -> T:
     """Returns the result of a call; raises an error if it takes longer than `timeout` seconds."""
     return await asyncio.wait_for(call(), timeout)
 

@@ -1,7 +1,5 @@
 """The line protocol between the conformance runner and a driver."""
 
-from __future__ import annotations
-
 import json
 import sys
 import threading

@@ -1,20 +1,16 @@
 """The steps and answers of a driver, with threads. `aio_lines.py` does the same with asyncio."""
 
-from __future__ import annotations
-
 import queue
 import sys
 import threading
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from lines import answer, failed, read
 
-T = TypeVar("T")
 
-
-def within(timeout: float, call: Callable[[], T]) -> T:
+def within[T](timeout: float, call: Callable[[], T]) -> T:
     """Returns the result of a call; raises an error if it takes longer than `timeout` seconds."""
     outcome: queue.SimpleQueue[tuple[T | None, Exception | None]] = queue.SimpleQueue()
 

@@ -4,8 +4,6 @@ Also generates the synchronous tests, conformance driver and benchmark from the 
 script writes nothing, and fails if a generated file is not up to date.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import tempfile

@@ -4,8 +4,6 @@ Each error is a :class:`QuorateError`. When an agent refuses a call, the error i
 each documented reason. Catch the class, such as :class:`NameHeld`, and do not compare texts.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -1,9 +1,6 @@
 """Messages for the log of a program that takes part in recovery; see ``Client.participate``."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from quorate.errors import Tried
 
@@ -56,5 +53,5 @@ class Failed:
         return f"failed to {self.phase}: {self.error}"
 
 
-Notice: TypeAlias = Joined | Away | Isolated | Failed
+Notice = Joined | Away | Isolated | Failed
 """One of the messages."""

@@ -1,7 +1,5 @@
 """Options of clients, of TLS, and of programs that take part in recovery."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Sequence

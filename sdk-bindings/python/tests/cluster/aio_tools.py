@@ -1,13 +1,10 @@
 """Helpers of the tests for asyncio. `sync_tools.py` has the same for threads."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
+from typing import Any
 
-T = TypeVar("T")
 LIMIT = 60.0
 sleep = asyncio.sleep
 
@@ -32,12 +29,12 @@ async def until(condition: Callable[[], object]) -> None:
         await sleep(0.01)
 
 
-def beside(call: Callable[[], Coroutine[Any, Any, T]]) -> asyncio.Task[T]:
+def beside[T](call: Callable[[], Coroutine[Any, Any, T]]) -> asyncio.Task[T]:
     """Starts a call in the background."""
     return asyncio.create_task(call())
 
 
-async def ahead(begun: asyncio.Task[T]) -> T:
+async def ahead[T](begun: asyncio.Task[T]) -> T:
     """Returns the result of a call in the background."""
     async with asyncio.timeout(LIMIT):
         return await begun

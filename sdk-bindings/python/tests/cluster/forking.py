@@ -1,7 +1,5 @@
 """Programs that fork while they hold something: forking.py PROGRAM ENDPOINT..."""
 
-from __future__ import annotations
-
 import asyncio
 import faulthandler
 import os

@@ -1,7 +1,5 @@
 """Suspends an agent of the test cluster for a while, as if it hung."""
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Iterator
@@ -48,6 +46,6 @@ def a_follower(endpoints: list[str]) -> Follower:
                     pytest.skip("the agents are not processes of this machine")
                 try:
                     client.open_session().close()
-                except (errors.DeadlineExceeded, errors.Unavailable):
+                except errors.DeadlineExceeded, errors.Unavailable:
                     continue
                 return Follower(endpoint, agent.pid, [other for other in endpoints if other != endpoint])

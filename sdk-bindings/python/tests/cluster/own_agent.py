@@ -1,7 +1,5 @@
 """An agent for one test, with access rules or TLS. QUORATE_TEST_PROGRAMS names the folder with the programs."""
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

@@ -1,13 +1,9 @@
 """Helpers of the tests for threads. `aio_tools.py` has the same for asyncio."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
-from typing import TypeVar
 
-T = TypeVar("T")
 LIMIT = 60.0
 sleep = time.sleep
 _threads = ThreadPoolExecutor(thread_name_prefix="beside")
@@ -26,11 +22,11 @@ def until(condition: Callable[[], object]) -> None:
         sleep(0.01)
 
 
-def beside(call: Callable[[], T]) -> Future[T]:
+def beside[T](call: Callable[[], T]) -> Future[T]:
     """Starts a call in the background."""
     return _threads.submit(call)
 
 
-def ahead(begun: Future[T]) -> T:
+def ahead[T](begun: Future[T]) -> T:
     """Returns the result of a call in the background."""
     return begun.result(LIMIT)

@@ -1,7 +1,5 @@
 """A client. All its tasks must have ended after the test."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time

@@ -1,7 +1,5 @@
 """Logs, metrics and traces of programs."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections import Counter

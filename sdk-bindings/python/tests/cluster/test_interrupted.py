@@ -1,7 +1,5 @@
 """Calls that are interrupted: cancelled tasks, an event loop that shuts down, Ctrl-C."""
 
-from __future__ import annotations
-
 import _thread
 import asyncio
 import signal

@@ -1,7 +1,5 @@
 """Calls that give up waiting for a lock, an election or a barrier, and locks of one session, which wait for each other."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

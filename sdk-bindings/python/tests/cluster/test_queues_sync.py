@@ -1,8 +1,6 @@
 # Made from tests/cluster/test_queues_aio.py by tools/make_sync.py. Do not edit.
 """Calls that give up waiting for a lock, an election or a barrier, and locks of one session, which wait for each other."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

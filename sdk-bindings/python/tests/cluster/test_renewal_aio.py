@@ -1,7 +1,5 @@
 """Key files and TLS files that are renewed while a client lives."""
 
-from __future__ import annotations
-
 import codecs
 import time
 from pathlib import Path
@@ -73,7 +71,7 @@ async def reconnected(client: Client) -> None:
     for _ in range(20):
         try:
             await client.agent()
-        except (Unavailable, DeadlineExceeded):
+        except Unavailable, DeadlineExceeded:
             continue
         return
     await client.agent()

@@ -1,8 +1,6 @@
 # Made from tests/cluster/test_renewal_aio.py by tools/make_sync.py. Do not edit.
 """Key files and TLS files that are renewed while a client lives."""
 
-from __future__ import annotations
-
 import codecs
 import time
 from pathlib import Path
@@ -73,7 +71,7 @@ def reconnected(client: Client) -> None:
     for _ in range(20):
         try:
             client.agent()
-        except (Unavailable, DeadlineExceeded):
+        except Unavailable, DeadlineExceeded:
             continue
         return
     client.agent()

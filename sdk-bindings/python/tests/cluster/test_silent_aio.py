@@ -1,7 +1,5 @@
 """An agent stops responding while calls wait there."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -1,8 +1,6 @@
 # Made from tests/cluster/test_silent_aio.py by tools/make_sync.py. Do not edit.
 """An agent stops responding while calls wait there."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

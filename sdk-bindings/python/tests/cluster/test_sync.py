@@ -1,8 +1,6 @@
 # Made from tests/cluster/test_aio.py by tools/make_sync.py. Do not edit.
 """A client. All its tasks must have ended after the test."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time

@@ -1,7 +1,5 @@
 """Listings, leases and caches."""
 
-from __future__ import annotations
-
 import uuid
 
 import pytest

@@ -1,8 +1,6 @@
 # Made from tests/cluster/test_values_aio.py by tools/make_sync.py. Do not edit.
 """Listings, leases and caches."""
 
-from __future__ import annotations
-
 import uuid
 
 import pytest

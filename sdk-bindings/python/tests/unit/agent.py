@@ -1,14 +1,12 @@
 """An agent for tests, which sends participants the messages of a script."""
 
-from __future__ import annotations
-
 import queue
 import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import Any, NoReturn, Self, TypeAlias
+from typing import Any, NoReturn, Self
 from urllib.parse import quote
 
 import grpc
@@ -23,7 +21,7 @@ HEAR = "hear"
 HANG = "hang"
 """Sends nothing any more."""
 
-Step: TypeAlias = v1.ParticipateResponse | threading.Event | grpc.StatusCode | str
+type Step = v1.ParticipateResponse | threading.Event | grpc.StatusCode | str
 
 
 def order(epoch: int, phase: v1.Phase.ValueType) -> v1.ParticipateResponse:
@@ -84,7 +82,7 @@ class Agent:
         self._server.stop(0).wait()
 
 
-Answer: TypeAlias = Callable[[bytes, grpc.ServicerContext], Message]
+type Answer = Callable[[bytes, grpc.ServicerContext], Message]
 
 
 class Mute(grpc.GenericRpcHandler):
@@ -181,7 +179,7 @@ class Voter(Mute):
             time.sleep(0.02)
 
 
-Refusal: TypeAlias = tuple[grpc.StatusCode, str]
+type Refusal = tuple[grpc.StatusCode, str]
 """A code and a reason. Without a reason, it is the error of a proxy."""
 CUT: Refusal = (grpc.StatusCode.UNAVAILABLE, "")
 

@@ -1,7 +1,5 @@
 """Keys, Unix sockets, and agents that refuse a client."""
 
-from __future__ import annotations
-
 from tempfile import TemporaryDirectory
 
 import pytest

@@ -1,8 +1,6 @@
 # Made from tests/unit/test_access_aio.py by tools/make_sync.py. Do not edit.
 """Keys, Unix sockets, and agents that refuse a client."""
 
-from __future__ import annotations
-
 from tempfile import TemporaryDirectory
 
 import pytest

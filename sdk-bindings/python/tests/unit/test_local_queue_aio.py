@@ -1,7 +1,5 @@
 """The queues among the lock objects of one session."""
 
-from __future__ import annotations
-
 import pytest
 
 from quorate._aio.local_queue import Hold, LocalQueues

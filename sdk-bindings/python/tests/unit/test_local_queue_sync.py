@@ -1,8 +1,6 @@
 # Made from tests/unit/test_local_queue_aio.py by tools/make_sync.py. Do not edit.
 """The queues among the lock objects of one session."""
 
-from __future__ import annotations
-
 import pytest
 
 from quorate._sync.local_queue import Hold, LocalQueues

@@ -1,7 +1,5 @@
 """Errors and retries of calls whose attempts may have changed something."""
 
-from __future__ import annotations
-
 import socket
 import time
 import traceback

@@ -1,8 +1,6 @@
 # Made from tests/unit/test_outcome_aio.py by tools/make_sync.py. Do not edit.
 """Errors and retries of calls whose attempts may have changed something."""
 
-from __future__ import annotations
-
 import socket
 import time
 import traceback

@@ -1,7 +1,5 @@
 """Participants, with agents that play a script. `test_participation_sync.py` is made from it."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import logging

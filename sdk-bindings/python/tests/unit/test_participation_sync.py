@@ -1,8 +1,6 @@
 # Made from tests/unit/test_participation_aio.py by tools/make_sync.py. Do not edit.
 """Participants, with agents that play a script. `test_participation_sync.py` is made from it."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import logging

@@ -1,7 +1,5 @@
 """Participants in asyncio tasks, which can be cancelled."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 

@@ -1,7 +1,5 @@
 """Participants in threads."""
 
-from __future__ import annotations
-
 import sys
 import threading
 from concurrent.futures import Future

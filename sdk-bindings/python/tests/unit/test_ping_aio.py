@@ -1,7 +1,5 @@
 """Connections whose HTTP/2 pings get no answer."""
 
-from __future__ import annotations
-
 import socket
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress

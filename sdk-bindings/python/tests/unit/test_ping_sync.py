@@ -1,8 +1,6 @@
 # Made from tests/unit/test_ping_aio.py by tools/make_sync.py. Do not edit.
 """Connections whose HTTP/2 pings get no answer."""
 
-from __future__ import annotations
-
 import socket
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Without TLS, a key stays on this machine."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Iterable, Iterator

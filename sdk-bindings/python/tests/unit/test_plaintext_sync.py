@@ -1,8 +1,6 @@
 # Made from tests/unit/test_plaintext_aio.py by tools/make_sync.py. Do not edit.
 """Without TLS, a key stays on this machine."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Iterable, Iterator

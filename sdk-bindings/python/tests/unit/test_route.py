@@ -1,7 +1,5 @@
 """Decisions about stale agents and cut calls, with a clock that the tests advance."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import grpc

@@ -1,7 +1,5 @@
 """Agents that accept a call and never answer."""
 
-from __future__ import annotations
-
 import threading
 import time
 from typing import NoReturn

@@ -1,8 +1,6 @@
 # Made from tests/unit/test_silence_aio.py by tools/make_sync.py. Do not edit.
 """Agents that accept a call and never answer."""
 
-from __future__ import annotations
-
 import threading
 import time
 from typing import NoReturn

@@ -1,7 +1,5 @@
 """Agents that are cut off, and proxies that cut calls."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import Any

@@ -1,8 +1,6 @@
 # Made from tests/unit/test_stale_aio.py by tools/make_sync.py. Do not edit.
 """Agents that are cut off, and proxies that cut calls."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import Any

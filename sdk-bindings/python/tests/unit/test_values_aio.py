@@ -1,7 +1,5 @@
 """Watches and caches whose streams break, and agents that ignore newer fields."""
 
-from __future__ import annotations
-
 import threading
 
 import pytest

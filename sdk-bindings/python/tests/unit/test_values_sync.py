@@ -1,8 +1,6 @@
 # Made from tests/unit/test_values_aio.py by tools/make_sync.py. Do not edit.
 """Watches and caches whose streams break, and agents that ignore newer fields."""
 
-from __future__ import annotations
-
 import threading
 
 import pytest

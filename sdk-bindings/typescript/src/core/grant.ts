@@ -262,7 +262,7 @@ export class Grant {
 
   /** Leaves the queue, and returns what the answers say about the path. */
   async #leaveQueue(take: Invoke<Granted>): Promise<PathState> {
-    for (let state: PathState = "taken"; ; ) {
+    for (let state: PathState = "taken"; ;) {
       try {
         await insist(this.#session, this.#asks.giveUp());
         return state;

@@ -40,7 +40,7 @@ export async function keepAlive(
   const sign = create(v1.KeepAliveRequestSchema, { session: token });
   const signs = new Outbox<v1.KeepAliveRequest>();
   const answers = stubs.sessions.keepAlive(signs, { signal: scope.signal })[Symbol.asyncIterator]();
-  for (let reading = answers.next(); ; ) {
+  for (let reading = answers.next(); ;) {
     const sent = now();
     signs.send(sign);
     const answer = await whileResponsive(stubs, scope, inTime(reading, paceMs));

@@ -79,7 +79,7 @@ function readStart(path: string | URL): Buffer {
   const file = openSync(path, "r");
   try {
     const content = Buffer.alloc(MAX_FILE + 1);
-    for (let length = 0; ; ) {
+    for (let length = 0; ;) {
       const read = readSync(file, content, length, content.length - length, null);
       if (read === 0) return content.subarray(0, length);
       length += read;

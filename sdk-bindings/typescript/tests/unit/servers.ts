@@ -47,7 +47,7 @@ export function error(code: Code, reason?: string, text = "no"): ConnectError {
 
 /** Waits until a condition holds. */
 export async function until(condition: () => boolean): Promise<void> {
-  for (const end = Date.now() + 30_000; !condition(); ) {
+  for (const end = Date.now() + 30_000; !condition();) {
     assert(Date.now() < end, `timed out: ${condition}`);
     await new Promise((resolve) => setTimeout(resolve, 5));
   }

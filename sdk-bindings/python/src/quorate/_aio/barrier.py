@@ -1,7 +1,5 @@
 """Barriers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 

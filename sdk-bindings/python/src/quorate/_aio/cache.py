@@ -1,9 +1,7 @@
 """Caches: local copies of values or names, which a watch keeps current."""
 
-from __future__ import annotations
-
 import time
-from typing import Any, Generic, Self, TypeVar
+from typing import Any, Self
 
 from quorate._aio import io
 from quorate._aio.pool import Pool
@@ -15,10 +13,8 @@ from quorate._core.span import Span, timeout_of
 from quorate._core.table import Table
 from quorate.errors import CacheClosed, ClientClosed, DeadlineExceeded
 
-E = TypeVar("E")
 
-
-class Cache(Generic[E]):
+class Cache[E]:
     """A local copy of a prefix, which stays current in the background. Close it, or use it as a context manager.
 
     An entry is a durable value, or the bindings of a name. Each read returns a copy. Snapshots and
@@ -142,7 +138,7 @@ class Cache(Generic[E]):
         self._signal.notify()
 
 
-async def open_cache(pool: Pool, watch: Watch[Any], table: Table[E], timeout: Span | None) -> Cache[E]:
+async def open_cache[E](pool: Pool, watch: Watch[Any], table: Table[E], timeout: Span | None) -> Cache[E]:
     """Returns a cache that has its first snapshot. Nothing keeps running after an error."""
     limit = pool.options.call_timeout if timeout is None else timeout_of("timeout", timeout)
     cache = Cache(pool, watch, table)

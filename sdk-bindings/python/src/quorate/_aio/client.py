@@ -1,9 +1,6 @@
 """The client, and one class for each service of the agents."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
-from typing import TypeVar
 
 from quorate import v1
 from quorate._aio import io
@@ -22,8 +19,6 @@ from quorate._core.messages import duration, request_id, seconds
 from quorate._core.span import Span, in_seconds
 from quorate._core.table import NameTable
 from quorate.options import ClientOptions, ParticipantOptions
-
-T = TypeVar("T")
 
 
 class Client:
@@ -185,7 +180,7 @@ class Client:
             raise TypeError(f"options is {options!r}, of type {type(options).__name__}: expected ParticipantOptions")
         return Participation(self._pool, options, program)
 
-    async def call(
+    async def call[T](
         self,
         invoke: Callable[[Stubs, float | None], Awaitable[T]],
         *,

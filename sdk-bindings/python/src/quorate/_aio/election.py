@@ -1,7 +1,5 @@
 """Elections."""
 
-from __future__ import annotations
-
 from quorate import v1
 from quorate._aio.grant import Grant
 from quorate._aio.owner import Owner

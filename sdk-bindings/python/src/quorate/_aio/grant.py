@@ -1,10 +1,8 @@
 """What locks and elections have in common: a session holds a path with a fencing token."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
-from typing import ClassVar, Protocol, TypeVar
+from typing import ClassVar, Protocol
 
 from quorate import v1
 from quorate._aio import io
@@ -16,18 +14,12 @@ from quorate._core.failure import is_answer, refusal
 from quorate._core.messages import Token
 from quorate.errors import AccessDenied, BadKey, DeadlineExceeded, NameNotHeld, NotGranted, QuorateError, SessionError
 
-G = TypeVar("G", bound="Grant")
-Q = TypeVar("Q")
-
 
 class Granted(Protocol):
     """A response that grants a path."""
 
     @property
     def token(self) -> v1.Token: ...
-
-
-A = TypeVar("A", bound=Granted)
 
 
 class Grant:
@@ -91,7 +83,7 @@ class Grant:
         """
         raise NotImplementedError
 
-    async def _obtain(
+    async def _obtain[Q, A: Granted](
         self,
         method: Callable[[Stubs], io.Method[Q, A]],
         request: Q,
@@ -135,7 +127,7 @@ class Grant:
                     return hold
         return None
 
-    async def _confirm_hold(
+    async def _confirm_hold[Q, A: Granted](
         self, hold: Hold, method: Callable[[Stubs], io.Method[Q, A]], request: Q, timeout: float | None, scoped: bool
     ) -> Token:
         """Asks the agents for the token of a lock that this object holds."""
@@ -226,7 +218,7 @@ class Grant:
         """Acquires the lock or election for a ``with`` statement."""
         raise NotImplementedError
 
-    async def __aenter__(self: G) -> G:
+    async def __aenter__[G: Grant](self: G) -> G:
         await self._take()
         return self
 

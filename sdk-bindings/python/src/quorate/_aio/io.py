@@ -1,7 +1,5 @@
 """The parts of the SDK that need asyncio. `_sync/io.py` has the same parts for threads."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import threading
@@ -9,7 +7,7 @@ from collections import deque
 from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequence
 from concurrent import futures
 from contextlib import nullcontext, suppress
-from typing import Any, Generic, TypeVar
+from typing import Any
 from weakref import WeakSet
 
 import grpc
@@ -20,10 +18,6 @@ from quorate._core.transport import CallMetadata, Setup, channel_arguments, targ
 from quorate.errors import Forked
 from quorate.options import ClientOptions
 from quorate.v1 import KeepAliveRequest
-
-M = TypeVar("M")
-S = TypeVar("S")
-A = TypeVar("A")
 
 Channel = grpc.aio.Channel
 Method = grpc.aio.UnaryUnaryMultiCallable
@@ -180,7 +174,7 @@ class Silence(Exception):
     """No message or answer came in time."""
 
 
-class Reader(Generic[M]):
+class Reader[M]:
     """The messages of a stream from an agent. A read fails after ``idle`` seconds without a message.
 
     A task reads a few messages ahead. This is faster, and a reader that gives up loses no message: cancelling a read would
@@ -238,7 +232,7 @@ class Reader(Generic[M]):
         await asyncio.wait({self._reading})
 
 
-class BidiStream(Reader[M], Generic[S, M]):
+class BidiStream[S, M](Reader[M]):
     """A stream in both directions. Messages are sent in order, without waiting for each one."""
 
     def __init__(self, method: Any, idle: float, stop: Stop) -> None:
@@ -295,7 +289,7 @@ class PhaseRun:
         return not self.changed.is_set()
 
 
-class Race(Generic[S, A]):
+class Race[S, A]:
     """Concurrent calls with the same request, which start at once. The first accepted answer wins."""
 
     def __init__(
@@ -326,7 +320,7 @@ class Race(Generic[S, A]):
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
 
-async def long_call(
+async def long_call[S, A](
     method: Method[S, A], request: S, timeout: float | None, probe: Callable[[], Coroutine[Any, Any, object]]
 ) -> A:
     """Makes a call that may wait for a long time. ``probe`` checks the agent each second meanwhile.

@@ -3,19 +3,17 @@
 Agents grant a lock to a session. Without these queues, all lock objects of that session would hold it at once.
 """
 
-from __future__ import annotations
-
 import time
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Any, TypeAlias
+from typing import Any
 
 from quorate._aio import io
 from quorate._core.messages import Token
 from quorate.errors import DeadlineExceeded, NotGranted
 
-Key: TypeAlias = tuple[str, str]
+type Key = tuple[str, str]
 """``lock``, ``election`` or ``barrier``, and the path."""
 
 

@@ -1,7 +1,5 @@
 """Locks."""
 
-from __future__ import annotations
-
 from quorate import v1
 from quorate._aio.grant import Grant
 from quorate._aio.owner import Owner
@@ -62,7 +60,7 @@ class Lock(Grant):
         at_once.no_wait = True
         try:
             return await self._acquire(at_once, self._session._pool.options.call_timeout, queue=False)
-        except (NameHeld, NameDelayed, NotGranted):
+        except NameHeld, NameDelayed, NotGranted:
             return None
 
     async def release(self) -> None:

@@ -1,7 +1,5 @@
 """What a lock, an election or a barrier uses of its session."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from quorate._aio import io

@@ -1,7 +1,5 @@
 """Programs that take part in recovery: the methods that a program implements."""
 
-from __future__ import annotations
-
 import threading
 from abc import ABC, abstractmethod
 

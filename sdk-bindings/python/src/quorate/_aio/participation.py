@@ -1,7 +1,5 @@
 """The connection of a participant to the agents. `phases.py` runs the phases."""
 
-from __future__ import annotations
-
 import time
 
 import grpc

@@ -1,11 +1,8 @@
 """The phases that a program runs to take part in recovery, one at a time. The newest order replaces older ones."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import TypeAlias
 
 from quorate import v1
 from quorate._aio import io
@@ -13,7 +10,7 @@ from quorate._aio.participant import Participant
 from quorate._core.messages import phase_name
 from quorate.notices import Failed
 
-OrderStream: TypeAlias = io.BidiStream[v1.ParticipateRequest, v1.ParticipateResponse]
+type OrderStream = io.BidiStream[v1.ParticipateRequest, v1.ParticipateResponse]
 
 
 @dataclass

@@ -7,7 +7,7 @@ import os
 import time
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, TypeAlias, TypeVar
+from typing import TYPE_CHECKING
 
 import grpc
 
@@ -61,10 +61,7 @@ if TYPE_CHECKING:
     from quorate.v1.session_pb2_grpc import SessionServiceAsyncStub
     from quorate.v1.value_pb2_grpc import ValueServiceAsyncStub
 
-T = TypeVar("T")
-Q = TypeVar("Q")
-A = TypeVar("A")
-Search: TypeAlias = io.Race[v1.GetQuorumRequest, v1.GetQuorumResponse]
+type Search = io.Race[v1.GetQuorumRequest, v1.GetQuorumResponse]
 """A search for a current agent. Its winner is the index of the endpoint."""
 _ABOUT_AGENT = (v1.GetQuorumResponse, v1.GetAgentResponse)
 """Responses that describe the agent itself, and so are never out of date."""
@@ -162,7 +159,7 @@ class Pool:
         retry.begin()
         return await links[index].stubs(min(self.options.connect_timeout, timeout or math.inf))
 
-    async def call(
+    async def call[T](
         self,
         invoke: Callable[[Stubs, float | None], Awaitable[T]],
         *,
@@ -172,7 +169,7 @@ class Pool:
         """Makes a call at one endpoint after the other, until one answers or the time is over."""
         return await self._run(Plan(self.options, self.preferred, limit=limit, repeat=repeat), invoke)
 
-    async def _run(self, plan: Plan, invoke: Callable[[Stubs, float | None], Awaitable[T]]) -> T:
+    async def _run[T](self, plan: Plan, invoke: Callable[[Stubs, float | None], Awaitable[T]]) -> T:
         outcome = Outcome()
         try:
             return await self._follow(plan, outcome, invoke)
@@ -181,7 +178,7 @@ class Pool:
                 raise
             raise outcome.error(error) from None
 
-    async def _follow(self, plan: Plan, outcome: Outcome, invoke: Callable[[Stubs, float | None], Awaitable[T]]) -> T:
+    async def _follow[T](self, plan: Plan, outcome: Outcome, invoke: Callable[[Stubs, float | None], Awaitable[T]]) -> T:
         retry = self.key_retry()
         while True:
             attempt = plan.step()
@@ -252,11 +249,11 @@ class Pool:
             LOG.info("using agent %s", self.options.endpoints[index])
             self.preferred = index
 
-    async def ask(self, invoke: Callable[[Stubs, float | None], Awaitable[T]]) -> T:
+    async def ask[T](self, invoke: Callable[[Stubs, float | None], Awaitable[T]]) -> T:
         """Makes a call that is safe to repeat and does not wait for other sessions."""
         return await self.call(invoke, limit=self.options.call_timeout)
 
-    async def wait(self, method: Callable[[Stubs], io.Method[Q, A]], request: Q, timeout: float | None) -> A:
+    async def wait[Q, A](self, method: Callable[[Stubs], io.Method[Q, A]], request: Q, timeout: float | None) -> A:
         """Makes a call that is safe to repeat and waits for other sessions. It moves on when its agent stops responding."""
         plan = Plan(self.options, self.preferred, limit=timeout, share=False)
 
@@ -295,7 +292,7 @@ class Pool:
             return False
         try:
             return await self.probe(self._links[self.options.endpoints.index(error.tried[-1].endpoint)].stubs_now())
-        except (io.Silence, NotConnected):
+        except io.Silence, NotConnected:
             return False
 
     async def close(self) -> None:

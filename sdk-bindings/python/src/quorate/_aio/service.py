@@ -1,9 +1,7 @@
 """Parts that the services of a client share."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable, Callable
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from quorate import v1
 from quorate._aio.pool import Pool
@@ -16,16 +14,13 @@ class _Page(Protocol):
     def next_page_token(self) -> str: ...
 
 
-P = TypeVar("P", bound=_Page)
-
-
 class Service:
     """Base class of the services of a client."""
 
     def __init__(self, pool: Pool) -> None:
         self._pool = pool
 
-    async def _pages(self, ask: Callable[[str], Awaitable[P]]) -> AsyncIterator[P]:
+    async def _pages[P: _Page](self, ask: Callable[[str], Awaitable[P]]) -> AsyncIterator[P]:
         """The pages of a listing. Each page is fetched when it is needed."""
         token = ""
         while True:

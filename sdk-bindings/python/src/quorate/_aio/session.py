@@ -1,7 +1,5 @@
 """Sessions, which hold the names, locks, elections and barriers of a program."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any

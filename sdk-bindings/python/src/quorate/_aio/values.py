@@ -1,7 +1,5 @@
 """Durable values, their history and their leases."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable, Iterable, Mapping
 
 from quorate import v1

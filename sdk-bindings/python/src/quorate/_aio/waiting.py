@@ -1,10 +1,7 @@
 """Calls that wait for other sessions. When a call gives up, the session leaves the queue, so that it gets nothing later."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import TypeAlias, TypeVar
 
 import grpc
 
@@ -18,9 +15,7 @@ from quorate._core.rotation import Rotation
 from quorate._core.transport import Fallback
 from quorate.errors import DeadlineExceeded, NameNotHeld, NotGranted, Refused
 
-Q = TypeVar("Q")
-A = TypeVar("A")
-Ask: TypeAlias = Callable[[Stubs, float], Awaitable[object]]
+type Ask = Callable[[Stubs, float], Awaitable[object]]
 """Calls one agent, with a timeout in seconds."""
 
 GRACE = 1.0
@@ -113,7 +108,7 @@ class Withdrawal:
         return await self._attempt(index, GRACE)
 
 
-async def wait_for_others(
+async def wait_for_others[Q, A](
     session: Owner,
     hold: Hold,
     method: Callable[[Stubs], io.Method[Q, A]],

@@ -1,10 +1,8 @@
 """Watches: streams that reconnect and resume automatically."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import AsyncIterator, Callable
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 import grpc
 
@@ -26,10 +24,7 @@ class Message(Protocol):
     def HasField(self, field_name: Any, /) -> bool: ...  # noqa: N802
 
 
-M = TypeVar("M", bound=Message)
-
-
-class Watch(AsyncIterator[M], Generic[M]):
+class Watch[M: Message](AsyncIterator[M]):
     """A stream of messages that continues at any agent: a snapshot first, then changes, and bookmarks while nothing
     changes.
 

@@ -1,7 +1,5 @@
 """Collects the messages of a watch of values or names into whole snapshots and transactions."""
 
-from __future__ import annotations
-
 from typing import Any
 
 

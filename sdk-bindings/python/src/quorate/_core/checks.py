@@ -1,14 +1,9 @@
 """Checks of arguments, before a request is sent."""
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Iterable, Mapping
-from typing import TypeVar
 
 from quorate.errors import OptionsError
-
-T = TypeVar("T")
 
 
 def a_text(name: str, value: object) -> str:
@@ -62,7 +57,7 @@ def some_texts(name: str, value: object) -> tuple[str, ...]:
     return tuple(a_text(f"one of {name}", one) for one in value)
 
 
-def one_of(name: str, value: str, known: Mapping[str, T]) -> T:
+def one_of[T](name: str, value: str, known: Mapping[str, T]) -> T:
     """Looks up a keyword.
 
     Raises:
@@ -70,5 +65,5 @@ def one_of(name: str, value: str, known: Mapping[str, T]) -> T:
     """
     try:
         return known[value]
-    except (KeyError, TypeError):
+    except KeyError, TypeError:
         raise OptionsError(f"{name} is {value!r}, allowed is {', '.join(known)}") from None

@@ -1,7 +1,5 @@
 """A clock that includes suspensions of the machine."""
 
-from __future__ import annotations
-
 import time
 
 if hasattr(time, "CLOCK_BOOTTIME"):

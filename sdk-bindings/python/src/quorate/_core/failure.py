@@ -1,16 +1,11 @@
 """Errors of single attempts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
-from typing import TypeVar
 
 import grpc
 from google.rpc import error_details_pb2, status_pb2
 
 from quorate.errors import REASONS, Answer, Refused, Tried
-
-R = TypeVar("R", bound=Refused)
 
 DOMAIN = "quorate.v1"
 _DETAILS = "grpc-status-details-bin"
@@ -136,7 +131,7 @@ def is_answer(error: BaseException) -> bool:
     return isinstance(error, Refused) and error.code in _FINAL
 
 
-def refusal(kind: type[R], message: str) -> R:
+def refusal[R: Refused](kind: type[R], message: str) -> R:
     """A refusal that the SDK raises itself, as if an agent had sent it."""
     reason = next(reason for reason, known in REASONS.items() if known is kind)
     return kind(Answer("", grpc.StatusCode.FAILED_PRECONDITION, message, reason))

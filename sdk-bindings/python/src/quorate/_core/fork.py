@@ -1,7 +1,5 @@
 """Detection of objects that a child process has inherited through ``fork``."""
 
-from __future__ import annotations
-
 import os
 import threading
 import warnings

@@ -1,7 +1,5 @@
 """Access keys. No error of this module quotes a key or the content of a key file."""
 
-from __future__ import annotations
-
 import codecs
 import os
 import re

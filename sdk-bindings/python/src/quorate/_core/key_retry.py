@@ -1,7 +1,5 @@
 """Whether a problem with the access key ends a call, a watch, a session or a participation."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import grpc

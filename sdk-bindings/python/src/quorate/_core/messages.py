@@ -1,7 +1,5 @@
 """Conversions between Python values and the types of the schema."""
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Tracks whether a failed call may have changed something."""
 
-from __future__ import annotations
-
 import copy
 import re
 from contextvars import ContextVar

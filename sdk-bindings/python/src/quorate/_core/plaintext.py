@@ -1,18 +1,15 @@
 """Keeps an access key on this machine while there is no TLS."""
 
-from __future__ import annotations
-
 import ipaddress
 import os
 import socket
 import threading
 from collections.abc import Iterable
 from concurrent.futures import Future
-from typing import TypeAlias
 
 from quorate._core.failure import NotConnected
 
-Address: TypeAlias = ipaddress.IPv4Address | ipaddress.IPv6Address
+type Address = ipaddress.IPv4Address | ipaddress.IPv6Address
 
 _VARIABLE = "QUORATE_ALLOW_PLAINTEXT_KEY"
 

@@ -3,8 +3,6 @@
 A plan does no IO. The caller gets the next attempt from :meth:`Plan.step`, and reports errors to :meth:`Plan.failed`.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Sequence

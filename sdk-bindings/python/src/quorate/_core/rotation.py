@@ -4,8 +4,6 @@ There is no pause within a round over all endpoints, because the next agent may 
 grow, with jitter, so that many clients do not reconnect to a restarted cluster at the same time.
 """
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ A stale agent refuses an attempt that requires quorum. The client then searches 
 there is none, it falls back: it repeats the attempt at the stale agent, without the requirement.
 """
 
-from __future__ import annotations
-
 from quorate._core.rotation import Rotation, Step
 
 SEARCH_TIME = 1.0

@@ -1,15 +1,12 @@
 """Durations as arguments."""
 
-from __future__ import annotations
-
 import math
 import re
 from datetime import timedelta
-from typing import TypeAlias
 
 from quorate.errors import OptionsError
 
-Span: TypeAlias = float | timedelta | str
+Span = float | timedelta | str
 """Seconds as a number, a :class:`~datetime.timedelta`, or text: a number with a unit, ``ms``, ``s``, ``m`` or ``h``, as in
 ``"500ms"``, ``"10s"`` or ``"1.5m"``."""
 
@@ -40,7 +37,7 @@ def in_seconds(name: str, value: Span) -> float:
         if isinstance(value, bool | bytes | bytearray):
             raise TypeError
         number = float(value)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise TypeError(f"{name} is {value!r}, of type {type(value).__name__}: {_EXPECTED}") from None
     if math.isnan(number):
         raise OptionsError(f"{name} is not a number: {_EXPECTED}")

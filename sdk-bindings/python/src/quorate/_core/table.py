@@ -3,17 +3,13 @@
 Entries are copied out of snapshots, because each would keep the memory of its whole message.
 """
 
-from __future__ import annotations
-
 import copy
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from quorate import v1
 
-E = TypeVar("E")
 
-
-class Table(Protocol[E]):
+class Table[E](Protocol):
     """Entries by path."""
 
     def apply(self, message: Any) -> None: ...

@@ -1,7 +1,5 @@
 """The TLS files of a client, which may be renewed."""
 
-from __future__ import annotations
-
 import codecs
 import re
 import ssl

@@ -1,7 +1,5 @@
 """Options of gRPC channels, and the metadata of their calls."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from contextvars import ContextVar
 from dataclasses import dataclass

@@ -1,8 +1,6 @@
 # Made from src/quorate/_aio/barrier.py by tools/make_sync.py. Do not edit.
 """Barriers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 

@@ -1,10 +1,8 @@
 # Made from src/quorate/_aio/cache.py by tools/make_sync.py. Do not edit.
 """Caches: local copies of values or names, which a watch keeps current."""
 
-from __future__ import annotations
-
 import time
-from typing import Any, Generic, Self, TypeVar
+from typing import Any, Self
 
 from quorate._core.checks import a_number, a_text
 from quorate._core.fork import Origin
@@ -16,10 +14,8 @@ from quorate._sync.pool import Pool
 from quorate._sync.watch import Watch
 from quorate.errors import CacheClosed, ClientClosed, DeadlineExceeded
 
-E = TypeVar("E")
 
-
-class Cache(Generic[E]):
+class Cache[E]:
     """A local copy of a prefix, which stays current in the background. Close it, or use it as a context manager.
 
     An entry is a durable value, or the bindings of a name. Each read returns a copy. Snapshots and
@@ -143,7 +139,7 @@ class Cache(Generic[E]):
         self._signal.notify()
 
 
-def open_cache(pool: Pool, watch: Watch[Any], table: Table[E], timeout: Span | None) -> Cache[E]:
+def open_cache[E](pool: Pool, watch: Watch[Any], table: Table[E], timeout: Span | None) -> Cache[E]:
     """Returns a cache that has its first snapshot. Nothing keeps running after an error."""
     limit = pool.options.call_timeout if timeout is None else timeout_of("timeout", timeout)
     cache = Cache(pool, watch, table)

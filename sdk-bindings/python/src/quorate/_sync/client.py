@@ -1,10 +1,7 @@
 # Made from src/quorate/_aio/client.py by tools/make_sync.py. Do not edit.
 """The client, and one class for each service of the agents."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
-from typing import TypeVar
 
 from quorate import v1
 from quorate._core.batch import Batcher
@@ -23,8 +20,6 @@ from quorate._sync.session import Session
 from quorate._sync.values import Values
 from quorate._sync.watch import Watch
 from quorate.options import ClientOptions, ParticipantOptions
-
-T = TypeVar("T")
 
 
 class Client:
@@ -186,7 +181,7 @@ class Client:
             raise TypeError(f"options is {options!r}, of type {type(options).__name__}: expected ParticipantOptions")
         return Participation(self._pool, options, program)
 
-    def call(
+    def call[T](
         self,
         invoke: Callable[[Stubs, float | None], T],
         *,

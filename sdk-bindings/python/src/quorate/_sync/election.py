@@ -1,8 +1,6 @@
 # Made from src/quorate/_aio/election.py by tools/make_sync.py. Do not edit.
 """Elections."""
 
-from __future__ import annotations
-
 from quorate import v1
 from quorate._core.checks import some_bytes
 from quorate._core.messages import Token, request_id

@@ -1,11 +1,9 @@
 # Made from src/quorate/_aio/grant.py by tools/make_sync.py. Do not edit.
 """What locks and elections have in common: a session holds a path with a fencing token."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
-from typing import ClassVar, Protocol, TypeVar
+from typing import ClassVar, Protocol
 
 from quorate import v1
 from quorate._core.failure import is_answer, refusal
@@ -17,18 +15,12 @@ from quorate._sync.pool import Stubs
 from quorate._sync.waiting import GRACE, Ask, Withdrawal, wait_for_others
 from quorate.errors import AccessDenied, BadKey, DeadlineExceeded, NameNotHeld, NotGranted, QuorateError, SessionError
 
-G = TypeVar("G", bound="Grant")
-Q = TypeVar("Q")
-
 
 class Granted(Protocol):
     """A response that grants a path."""
 
     @property
     def token(self) -> v1.Token: ...
-
-
-A = TypeVar("A", bound=Granted)
 
 
 class Grant:
@@ -92,7 +84,7 @@ class Grant:
         """
         raise NotImplementedError
 
-    def _obtain(
+    def _obtain[Q, A: Granted](
         self,
         method: Callable[[Stubs], io.Method[Q, A]],
         request: Q,
@@ -136,7 +128,7 @@ class Grant:
                     return hold
         return None
 
-    def _confirm_hold(
+    def _confirm_hold[Q, A: Granted](
         self, hold: Hold, method: Callable[[Stubs], io.Method[Q, A]], request: Q, timeout: float | None, scoped: bool
     ) -> Token:
         """Asks the agents for the token of a lock that this object holds."""
@@ -227,7 +219,7 @@ class Grant:
         """Acquires the lock or election for a ``with`` statement."""
         raise NotImplementedError
 
-    def __enter__(self: G) -> G:
+    def __enter__[G: Grant](self: G) -> G:
         self._take()
         return self
 

@@ -1,7 +1,5 @@
 """The parts of the SDK that need threads. `_aio/io.py` has the same parts for asyncio."""
 
-from __future__ import annotations
-
 import math
 import queue
 import threading
@@ -9,7 +7,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent import futures
 from functools import partial
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import grpc
 
@@ -17,10 +15,6 @@ from quorate._core.clock import now
 from quorate._core.transport import CallMetadata, Setup, channel_arguments, target, wrap_methods
 from quorate.options import ClientOptions
 from quorate.v1 import KeepAliveRequest
-
-M = TypeVar("M")
-S = TypeVar("S")
-A = TypeVar("A")
 
 Channel = grpc.Channel
 Method = grpc.UnaryUnaryMultiCallable
@@ -76,7 +70,7 @@ def is_connected(channel: Channel) -> bool:
         core = core._channel
     try:
         return bool(core.check_connectivity_state(False) == grpc.ChannelConnectivity.READY.value[0])
-    except (AttributeError, ValueError):
+    except AttributeError, ValueError:
         # The channel is of an unknown kind, or closed.
         return False
 
@@ -213,7 +207,7 @@ class Silence(Exception):
     """No message or answer came in time."""
 
 
-class Reader(Generic[M]):
+class Reader[M]:
     """The messages of a stream from an agent. A read fails after ``idle`` seconds without a message."""
 
     def __init__(self, call: Any, idle: float) -> None:
@@ -259,7 +253,7 @@ class Reader(Generic[M]):
         self._watchdog.join()
 
 
-class _Outgoing(Iterator[S]):
+class _Outgoing[S](Iterator[S]):
     """The messages to an agent. gRPC reads them in a thread of its own."""
 
     def __init__(self) -> None:
@@ -278,7 +272,7 @@ class _Outgoing(Iterator[S]):
         return message
 
 
-class BidiStream(Reader[M], Generic[S, M]):
+class BidiStream[S, M](Reader[M]):
     """A stream in both directions. Messages are sent in order, without waiting for each one."""
 
     def __init__(self, method: Any, idle: float, stop: Stop) -> None:
@@ -316,7 +310,7 @@ class PhaseRun:
         return not self.changed.is_set()
 
 
-class Race(Generic[S, A]):
+class Race[S, A]:
     """Concurrent calls with the same request, which start at once. The first accepted answer wins."""
 
     def __init__(
@@ -351,7 +345,7 @@ class Race(Generic[S, A]):
             call.cancel()
 
 
-def long_call(method: Method[S, A], request: S, timeout: float | None, probe: Callable[[], object]) -> A:
+def long_call[S, A](method: Method[S, A], request: S, timeout: float | None, probe: Callable[[], object]) -> A:
     """Makes a call that may wait for a long time. ``probe`` checks the agent each second meanwhile.
 
     Raises:

@@ -6,11 +6,8 @@ replaced when the TLS files have changed. And while a key must stay on this mach
 instead of a name, and is replaced when they change.
 """
 
-from __future__ import annotations
-
 import weakref
 from collections.abc import Callable
-from typing import Generic, TypeVar
 
 from quorate._core.plaintext import Resolver, are_local
 from quorate._core.tls import TlsFiles
@@ -19,10 +16,8 @@ from quorate._sync import io
 from quorate.errors import ClientClosed
 from quorate.options import ClientOptions
 
-S = TypeVar("S")
 
-
-class Link(Generic[S]):
+class Link[S]:
     """The channel to an endpoint, and its stubs. Keep the stubs while a call uses them: that keeps their channel open."""
 
     def __init__(

@@ -1,8 +1,6 @@
 # Made from src/quorate/_aio/lock.py by tools/make_sync.py. Do not edit.
 """Locks."""
 
-from __future__ import annotations
-
 from quorate import v1
 from quorate._core.messages import Mode, Token, claim, request_id
 from quorate._core.span import Span, timeout_of
@@ -63,7 +61,7 @@ class Lock(Grant):
         at_once.no_wait = True
         try:
             return self._acquire(at_once, self._session._pool.options.call_timeout, queue=False)
-        except (NameHeld, NameDelayed, NotGranted):
+        except NameHeld, NameDelayed, NotGranted:
             return None
 
     def release(self) -> None:

@@ -1,8 +1,6 @@
 # Made from src/quorate/_aio/owner.py by tools/make_sync.py. Do not edit.
 """What a lock, an election or a barrier uses of its session."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from quorate._core.fork import Origin

@@ -1,8 +1,6 @@
 # Made from src/quorate/_aio/participant.py by tools/make_sync.py. Do not edit.
 """Programs that take part in recovery: the methods that a program implements."""
 
-from __future__ import annotations
-
 import threading
 from abc import ABC, abstractmethod
 

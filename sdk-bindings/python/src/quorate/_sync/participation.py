@@ -1,8 +1,6 @@
 # Made from src/quorate/_aio/participation.py by tools/make_sync.py. Do not edit.
 """The connection of a participant to the agents. `phases.py` runs the phases."""
 
-from __future__ import annotations
-
 import time
 
 import grpc

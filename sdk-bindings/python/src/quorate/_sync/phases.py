@@ -1,12 +1,9 @@
 # Made from src/quorate/_aio/phases.py by tools/make_sync.py. Do not edit.
 """The phases that a program runs to take part in recovery, one at a time. The newest order replaces older ones."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import TypeAlias
 
 from quorate import v1
 from quorate._core.messages import phase_name
@@ -14,7 +11,7 @@ from quorate._sync import io
 from quorate._sync.participant import Participant
 from quorate.notices import Failed
 
-OrderStream: TypeAlias = io.BidiStream[v1.ParticipateRequest, v1.ParticipateResponse]
+type OrderStream = io.BidiStream[v1.ParticipateRequest, v1.ParticipateResponse]
 
 
 @dataclass

@@ -8,7 +8,7 @@ import os
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, TypeAlias, TypeVar
+from typing import TYPE_CHECKING
 
 import grpc
 
@@ -62,10 +62,7 @@ if TYPE_CHECKING:
     from quorate.v1.session_pb2_grpc import SessionServiceStub
     from quorate.v1.value_pb2_grpc import ValueServiceStub
 
-T = TypeVar("T")
-Q = TypeVar("Q")
-A = TypeVar("A")
-Search: TypeAlias = io.Race[v1.GetQuorumRequest, v1.GetQuorumResponse]
+type Search = io.Race[v1.GetQuorumRequest, v1.GetQuorumResponse]
 """A search for a current agent. Its winner is the index of the endpoint."""
 _ABOUT_AGENT = (v1.GetQuorumResponse, v1.GetAgentResponse)
 """Responses that describe the agent itself, and so are never out of date."""
@@ -163,7 +160,7 @@ class Pool:
         retry.begin()
         return links[index].stubs(min(self.options.connect_timeout, timeout or math.inf))
 
-    def call(
+    def call[T](
         self,
         invoke: Callable[[Stubs, float | None], T],
         *,
@@ -173,7 +170,7 @@ class Pool:
         """Makes a call at one endpoint after the other, until one answers or the time is over."""
         return self._run(Plan(self.options, self.preferred, limit=limit, repeat=repeat), invoke)
 
-    def _run(self, plan: Plan, invoke: Callable[[Stubs, float | None], T]) -> T:
+    def _run[T](self, plan: Plan, invoke: Callable[[Stubs, float | None], T]) -> T:
         outcome = Outcome()
         try:
             return self._follow(plan, outcome, invoke)
@@ -182,7 +179,7 @@ class Pool:
                 raise
             raise outcome.error(error) from None
 
-    def _follow(self, plan: Plan, outcome: Outcome, invoke: Callable[[Stubs, float | None], T]) -> T:
+    def _follow[T](self, plan: Plan, outcome: Outcome, invoke: Callable[[Stubs, float | None], T]) -> T:
         retry = self.key_retry()
         while True:
             attempt = plan.step()
@@ -253,11 +250,11 @@ class Pool:
             LOG.info("using agent %s", self.options.endpoints[index])
             self.preferred = index
 
-    def ask(self, invoke: Callable[[Stubs, float | None], T]) -> T:
+    def ask[T](self, invoke: Callable[[Stubs, float | None], T]) -> T:
         """Makes a call that is safe to repeat and does not wait for other sessions."""
         return self.call(invoke, limit=self.options.call_timeout)
 
-    def wait(self, method: Callable[[Stubs], io.Method[Q, A]], request: Q, timeout: float | None) -> A:
+    def wait[Q, A](self, method: Callable[[Stubs], io.Method[Q, A]], request: Q, timeout: float | None) -> A:
         """Makes a call that is safe to repeat and waits for other sessions. It moves on when its agent stops responding."""
         plan = Plan(self.options, self.preferred, limit=timeout, share=False)
 
@@ -296,7 +293,7 @@ class Pool:
             return False
         try:
             return self.probe(self._links[self.options.endpoints.index(error.tried[-1].endpoint)].stubs_now())
-        except (io.Silence, NotConnected):
+        except io.Silence, NotConnected:
             return False
 
     def close(self) -> None:

@@ -1,10 +1,8 @@
 # Made from src/quorate/_aio/service.py by tools/make_sync.py. Do not edit.
 """Parts that the services of a client share."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from quorate import v1
 from quorate._sync.pool import Pool
@@ -17,16 +15,13 @@ class _Page(Protocol):
     def next_page_token(self) -> str: ...
 
 
-P = TypeVar("P", bound=_Page)
-
-
 class Service:
     """Base class of the services of a client."""
 
     def __init__(self, pool: Pool) -> None:
         self._pool = pool
 
-    def _pages(self, ask: Callable[[str], P]) -> Iterator[P]:
+    def _pages[P: _Page](self, ask: Callable[[str], P]) -> Iterator[P]:
         """The pages of a listing. Each page is fetched when it is needed."""
         token = ""
         while True:

@@ -1,8 +1,6 @@
 # Made from src/quorate/_aio/session.py by tools/make_sync.py. Do not edit.
 """Sessions, which hold the names, locks, elections and barriers of a program."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any

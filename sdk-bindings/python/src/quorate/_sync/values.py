@@ -1,8 +1,6 @@
 # Made from src/quorate/_aio/values.py by tools/make_sync.py. Do not edit.
 """Durable values, their history and their leases."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 
 from quorate import v1

@@ -1,11 +1,8 @@
 # Made from src/quorate/_aio/waiting.py by tools/make_sync.py. Do not edit.
 """Calls that wait for other sessions. When a call gives up, the session leaves the queue, so that it gets nothing later."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TypeAlias, TypeVar
 
 import grpc
 
@@ -19,9 +16,7 @@ from quorate._sync.owner import Owner
 from quorate._sync.pool import Stubs
 from quorate.errors import DeadlineExceeded, NameNotHeld, NotGranted, Refused
 
-Q = TypeVar("Q")
-A = TypeVar("A")
-Ask: TypeAlias = Callable[[Stubs, float], object]
+type Ask = Callable[[Stubs, float], object]
 """Calls one agent, with a timeout in seconds."""
 
 GRACE = 1.0
@@ -114,7 +109,7 @@ class Withdrawal:
         return self._attempt(index, GRACE)
 
 
-def wait_for_others(
+def wait_for_others[Q, A](
     session: Owner,
     hold: Hold,
     method: Callable[[Stubs], io.Method[Q, A]],

@@ -1,11 +1,9 @@
 # Made from src/quorate/_aio/watch.py by tools/make_sync.py. Do not edit.
 """Watches: streams that reconnect and resume automatically."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterator
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 import grpc
 
@@ -27,10 +25,7 @@ class Message(Protocol):
     def HasField(self, field_name: Any, /) -> bool: ...  # noqa: N802
 
 
-M = TypeVar("M", bound=Message)
-
-
-class Watch(Iterator[M], Generic[M]):
+class Watch[M: Message](Iterator[M]):
     """A stream of messages that continues at any agent: a snapshot first, then changes, and bookmarks while nothing
     changes.
 

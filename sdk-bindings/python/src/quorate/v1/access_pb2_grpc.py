@@ -5,7 +5,7 @@ import warnings
 
 from quorate.v1 import access_pb2 as quorate_dot_v1_dot_access__pb2
 
-GRPC_GENERATED_VERSION = '1.76.0'
+GRPC_GENERATED_VERSION = '1.86.1'
 GRPC_VERSION = grpc.__version__
 _version_not_supported = False
 
@@ -25,7 +25,7 @@ if _version_not_supported:
     )
 
 
-class AccessServiceStub(object):
+class AccessServiceStub:
     """Manages who may do what.
 
     An agent knows a caller by its user on the same machine, by its client certificate, or by an access key in the
@@ -104,7 +104,7 @@ class AccessServiceStub(object):
                 _registered_method=True)
 
 
-class AccessServiceServicer(object):
+class AccessServiceServicer:
     """Manages who may do what.
 
     An agent knows a caller by its user on the same machine, by its client certificate, or by an access key in the
@@ -295,7 +295,7 @@ def add_AccessServiceServicer_to_server(servicer, server):
 
 
  # This class is part of an EXPERIMENTAL API.
-class AccessService(object):
+class AccessService:
     """Manages who may do what.
 
     An agent knows a caller by its user on the same machine, by its client certificate, or by an access key in the

@@ -5,7 +5,7 @@ import warnings
 
 from quorate.v1 import admin_pb2 as quorate_dot_v1_dot_admin__pb2
 
-GRPC_GENERATED_VERSION = '1.76.0'
+GRPC_GENERATED_VERSION = '1.86.1'
 GRPC_VERSION = grpc.__version__
 _version_not_supported = False
 
@@ -25,7 +25,7 @@ if _version_not_supported:
     )
 
 
-class AdminServiceStub(object):
+class AdminServiceStub:
     """Describes the answering agent, restarts agents for an upgrade, and manages the cluster database: settings, backup
     and restore.
     """
@@ -73,7 +73,7 @@ class AdminServiceStub(object):
                 _registered_method=True)
 
 
-class AdminServiceServicer(object):
+class AdminServiceServicer:
     """Describes the answering agent, restarts agents for an upgrade, and manages the cluster database: settings, backup
     and restore.
     """
@@ -211,7 +211,7 @@ def add_AdminServiceServicer_to_server(servicer, server):
 
 
  # This class is part of an EXPERIMENTAL API.
-class AdminService(object):
+class AdminService:
     """Describes the answering agent, restarts agents for an upgrade, and manages the cluster database: settings, backup
     and restore.
     """

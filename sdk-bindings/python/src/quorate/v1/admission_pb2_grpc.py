@@ -5,7 +5,7 @@ import warnings
 
 from quorate.v1 import admission_pb2 as quorate_dot_v1_dot_admission__pb2
 
-GRPC_GENERATED_VERSION = '1.76.0'
+GRPC_GENERATED_VERSION = '1.86.1'
 GRPC_VERSION = grpc.__version__
 _version_not_supported = False
 
@@ -25,7 +25,7 @@ if _version_not_supported:
     )
 
 
-class AdmissionServiceStub(object):
+class AdmissionServiceStub:
     """Admits nodes to a cluster that has its own certificate authority (CA): `tls.peer.authority = "cluster"`.
 
     Any agent accepts these calls and forwards them to the leader. Errors of all of them: QUORUM_LOST; CLUSTER_STATE with
@@ -55,7 +55,7 @@ class AdmissionServiceStub(object):
                 _registered_method=True)
 
 
-class AdmissionServiceServicer(object):
+class AdmissionServiceServicer:
     """Admits nodes to a cluster that has its own certificate authority (CA): `tls.peer.authority = "cluster"`.
 
     Any agent accepts these calls and forwards them to the leader. Errors of all of them: QUORUM_LOST; CLUSTER_STATE with
@@ -117,7 +117,7 @@ def add_AdmissionServiceServicer_to_server(servicer, server):
 
 
  # This class is part of an EXPERIMENTAL API.
-class AdmissionService(object):
+class AdmissionService:
     """Admits nodes to a cluster that has its own certificate authority (CA): `tls.peer.authority = "cluster"`.
 
     Any agent accepts these calls and forwards them to the leader. Errors of all of them: QUORUM_LOST; CLUSTER_STATE with

@@ -5,7 +5,7 @@ import warnings
 
 from quorate.v1 import barrier_pb2 as quorate_dot_v1_dot_barrier__pb2
 
-GRPC_GENERATED_VERSION = '1.76.0'
+GRPC_GENERATED_VERSION = '1.86.1'
 GRPC_VERSION = grpc.__version__
 _version_not_supported = False
 
@@ -25,7 +25,7 @@ if _version_not_supported:
     )
 
 
-class BarrierServiceStub(object):
+class BarrierServiceStub:
     """Barriers, which a set of participants passes together or not at all. A barrier can be used again and again: each use
     is a generation, with a rising number. A double barrier also makes its participants wait for each other when they
     leave.
@@ -74,7 +74,7 @@ class BarrierServiceStub(object):
                 _registered_method=True)
 
 
-class BarrierServiceServicer(object):
+class BarrierServiceServicer:
     """Barriers, which a set of participants passes together or not at all. A barrier can be used again and again: each use
     is a generation, with a rising number. A double barrier also makes its participants wait for each other when they
     leave.
@@ -206,7 +206,7 @@ def add_BarrierServiceServicer_to_server(servicer, server):
 
 
  # This class is part of an EXPERIMENTAL API.
-class BarrierService(object):
+class BarrierService:
     """Barriers, which a set of participants passes together or not at all. A barrier can be used again and again: each use
     is a generation, with a rising number. A double barrier also makes its participants wait for each other when they
     leave.

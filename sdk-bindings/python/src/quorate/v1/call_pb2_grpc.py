@@ -5,7 +5,7 @@ import warnings
 
 from quorate.v1 import call_pb2 as quorate_dot_v1_dot_call__pb2
 
-GRPC_GENERATED_VERSION = '1.76.0'
+GRPC_GENERATED_VERSION = '1.86.1'
 GRPC_VERSION = grpc.__version__
 _version_not_supported = False
 
@@ -25,7 +25,7 @@ if _version_not_supported:
     )
 
 
-class CallServiceStub(object):
+class CallServiceStub:
     """A faster way to the most frequent methods of other services. A message on an open stream takes less than half the
     processor time of a new call.
     """
@@ -43,7 +43,7 @@ class CallServiceStub(object):
                 _registered_method=True)
 
 
-class CallServiceServicer(object):
+class CallServiceServicer:
     """A faster way to the most frequent methods of other services. A message on an open stream takes less than half the
     processor time of a new call.
     """
@@ -81,7 +81,7 @@ def add_CallServiceServicer_to_server(servicer, server):
 
 
  # This class is part of an EXPERIMENTAL API.
-class CallService(object):
+class CallService:
     """A faster way to the most frequent methods of other services. A message on an open stream takes less than half the
     processor time of a new call.
     """

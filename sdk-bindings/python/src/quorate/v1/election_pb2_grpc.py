@@ -5,7 +5,7 @@ import warnings
 
 from quorate.v1 import election_pb2 as quorate_dot_v1_dot_election__pb2
 
-GRPC_GENERATED_VERSION = '1.76.0'
+GRPC_GENERATED_VERSION = '1.86.1'
 GRPC_VERSION = grpc.__version__
 _version_not_supported = False
 
@@ -25,7 +25,7 @@ if _version_not_supported:
     )
 
 
-class ElectionServiceStub(object):
+class ElectionServiceStub:
     """Leader elections. The session that campaigned first leads, under a fencing token. When it resigns or ends, the next
     candidate leads.
     """
@@ -63,7 +63,7 @@ class ElectionServiceStub(object):
                 _registered_method=True)
 
 
-class ElectionServiceServicer(object):
+class ElectionServiceServicer:
     """Leader elections. The session that campaigned first leads, under a fencing token. When it resigns or ends, the next
     candidate leads.
     """
@@ -156,7 +156,7 @@ def add_ElectionServiceServicer_to_server(servicer, server):
 
 
  # This class is part of an EXPERIMENTAL API.
-class ElectionService(object):
+class ElectionService:
     """Leader elections. The session that campaigned first leads, under a fencing token. When it resigns or ends, the next
     candidate leads.
     """

@@ -5,7 +5,7 @@ import warnings
 
 from quorate.v1 import etcd_pb2 as quorate_dot_v1_dot_etcd__pb2
 
-GRPC_GENERATED_VERSION = '1.76.0'
+GRPC_GENERATED_VERSION = '1.86.1'
 GRPC_VERSION = grpc.__version__
 _version_not_supported = False
 
@@ -25,7 +25,7 @@ if _version_not_supported:
     )
 
 
-class EtcdServiceStub(object):
+class EtcdServiceStub:
     """Reads and imports the keys that programs store through the etcd listener. The keys are separate from durable values,
     and have their own revisions: in the responses of this service, `ResponseHeader.revision` is the revision of the keys.
     The service works also at agents without that listener. It needs the feature `etcd-keys`.
@@ -49,7 +49,7 @@ class EtcdServiceStub(object):
                 _registered_method=True)
 
 
-class EtcdServiceServicer(object):
+class EtcdServiceServicer:
     """Reads and imports the keys that programs store through the etcd listener. The keys are separate from durable values,
     and have their own revisions: in the responses of this service, `ResponseHeader.revision` is the revision of the keys.
     The service works also at agents without that listener. It needs the feature `etcd-keys`.
@@ -97,7 +97,7 @@ def add_EtcdServiceServicer_to_server(servicer, server):
 
 
  # This class is part of an EXPERIMENTAL API.
-class EtcdService(object):
+class EtcdService:
     """Reads and imports the keys that programs store through the etcd listener. The keys are separate from durable values,
     and have their own revisions: in the responses of this service, `ResponseHeader.revision` is the revision of the keys.
     The service works also at agents without that listener. It needs the feature `etcd-keys`.

@@ -5,7 +5,7 @@ import warnings
 
 from quorate.v1 import event_pb2 as quorate_dot_v1_dot_event__pb2
 
-GRPC_GENERATED_VERSION = '1.76.0'
+GRPC_GENERATED_VERSION = '1.86.1'
 GRPC_VERSION = grpc.__version__
 _version_not_supported = False
 
@@ -25,7 +25,7 @@ if _version_not_supported:
     )
 
 
-class EventServiceStub(object):
+class EventServiceStub:
     """Streams and lists everything that happens in the cluster.
 
     A view always comes after all views that led to it (View.parents). After a partition, the views of both sides have no
@@ -56,7 +56,7 @@ class EventServiceStub(object):
                 _registered_method=True)
 
 
-class EventServiceServicer(object):
+class EventServiceServicer:
     """Streams and lists everything that happens in the cluster.
 
     A view always comes after all views that led to it (View.parents). After a partition, the views of both sides have no
@@ -142,7 +142,7 @@ def add_EventServiceServicer_to_server(servicer, server):
 
 
  # This class is part of an EXPERIMENTAL API.
-class EventService(object):
+class EventService:
     """Streams and lists everything that happens in the cluster.
 
     A view always comes after all views that led to it (View.parents). After a partition, the views of both sides have no

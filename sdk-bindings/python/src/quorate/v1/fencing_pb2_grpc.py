@@ -5,7 +5,7 @@ import warnings
 
 from quorate.v1 import fencing_pb2 as quorate_dot_v1_dot_fencing__pb2
 
-GRPC_GENERATED_VERSION = '1.76.0'
+GRPC_GENERATED_VERSION = '1.86.1'
 GRPC_VERSION = grpc.__version__
 _version_not_supported = False
 
@@ -25,7 +25,7 @@ if _version_not_supported:
     )
 
 
-class FencingServiceStub(object):
+class FencingServiceStub:
     """Configures and tests fence devices, and takes the confirmations of operators. GetRecovery and WatchRecovery report
     the status, in `Recovery.fencing`. Needs the feature `fencing`.
     """
@@ -58,7 +58,7 @@ class FencingServiceStub(object):
                 _registered_method=True)
 
 
-class FencingServiceServicer(object):
+class FencingServiceServicer:
     """Configures and tests fence devices, and takes the confirmations of operators. GetRecovery and WatchRecovery report
     the status, in `Recovery.fencing`. Needs the feature `fencing`.
     """
@@ -135,7 +135,7 @@ def add_FencingServiceServicer_to_server(servicer, server):
 
 
  # This class is part of an EXPERIMENTAL API.
-class FencingService(object):
+class FencingService:
     """Configures and tests fence devices, and takes the confirmations of operators. GetRecovery and WatchRecovery report
     the status, in `Recovery.fencing`. Needs the feature `fencing`.
     """

@@ -5,7 +5,7 @@ import warnings
 
 from quorate.v1 import hierarchy_pb2 as quorate_dot_v1_dot_hierarchy__pb2
 
-GRPC_GENERATED_VERSION = '1.76.0'
+GRPC_GENERATED_VERSION = '1.86.1'
 GRPC_VERSION = grpc.__version__
 _version_not_supported = False
 
@@ -25,7 +25,7 @@ if _version_not_supported:
     )
 
 
-class HierarchyServiceStub(object):
+class HierarchyServiceStub:
     """Lists the levels to which an agent belongs, and the sites of a cluster of clusters.
 
     Every other service works on each level, too: the metadata `quorate-at` names the level that a call is about. Tickets
@@ -55,7 +55,7 @@ class HierarchyServiceStub(object):
                 _registered_method=True)
 
 
-class HierarchyServiceServicer(object):
+class HierarchyServiceServicer:
     """Lists the levels to which an agent belongs, and the sites of a cluster of clusters.
 
     Every other service works on each level, too: the metadata `quorate-at` names the level that a call is about. Tickets
@@ -117,7 +117,7 @@ def add_HierarchyServiceServicer_to_server(servicer, server):
 
 
  # This class is part of an EXPERIMENTAL API.
-class HierarchyService(object):
+class HierarchyService:
     """Lists the levels to which an agent belongs, and the sites of a cluster of clusters.
 
     Every other service works on each level, too: the metadata `quorate-at` names the level that a call is about. Tickets

@@ -5,7 +5,7 @@ import warnings
 
 from quorate.v1 import lock_pb2 as quorate_dot_v1_dot_lock__pb2
 
-GRPC_GENERATED_VERSION = '1.76.0'
+GRPC_GENERATED_VERSION = '1.86.1'
 GRPC_VERSION = grpc.__version__
 _version_not_supported = False
 
@@ -25,7 +25,7 @@ if _version_not_supported:
     )
 
 
-class LockServiceStub(object):
+class LockServiceStub:
     """Distributed locks: exclusive, shared, or held by a limited number of sessions at once. Waiting sessions are served in
     the order of their requests. Every grant has a fencing token.
 
@@ -61,7 +61,7 @@ class LockServiceStub(object):
                 _registered_method=True)
 
 
-class LockServiceServicer(object):
+class LockServiceServicer:
     """Distributed locks: exclusive, shared, or held by a limited number of sessions at once. Waiting sessions are served in
     the order of their requests. Every grant has a fencing token.
 
@@ -157,7 +157,7 @@ def add_LockServiceServicer_to_server(servicer, server):
 
 
  # This class is part of an EXPERIMENTAL API.
-class LockService(object):
+class LockService:
     """Distributed locks: exclusive, shared, or held by a limited number of sessions at once. Waiting sessions are served in
     the order of their requests. Every grant has a fencing token.
 

@@ -5,7 +5,7 @@ import warnings
 
 from quorate.v1 import membership_pb2 as quorate_dot_v1_dot_membership__pb2
 
-GRPC_GENERATED_VERSION = '1.76.0'
+GRPC_GENERATED_VERSION = '1.86.1'
 GRPC_VERSION = grpc.__version__
 _version_not_supported = False
 
@@ -25,7 +25,7 @@ if _version_not_supported:
     )
 
 
-class MembershipServiceStub(object):
+class MembershipServiceStub:
     """Reports and changes the membership of the cluster. The members agree on it in views. The service also shows how the
     answering node sees the other nodes and its links to them.
     """
@@ -73,7 +73,7 @@ class MembershipServiceStub(object):
                 _registered_method=True)
 
 
-class MembershipServiceServicer(object):
+class MembershipServiceServicer:
     """Reports and changes the membership of the cluster. The members agree on it in views. The service also shows how the
     answering node sees the other nodes and its links to them.
     """
@@ -204,7 +204,7 @@ def add_MembershipServiceServicer_to_server(servicer, server):
 
 
  # This class is part of an EXPERIMENTAL API.
-class MembershipService(object):
+class MembershipService:
     """Reports and changes the membership of the cluster. The members agree on it in views. The service also shows how the
     answering node sees the other nodes and its links to them.
     """

@@ -5,7 +5,7 @@ import warnings
 
 from quorate.v1 import name_pb2 as quorate_dot_v1_dot_name__pb2
 
-GRPC_GENERATED_VERSION = '1.76.0'
+GRPC_GENERATED_VERSION = '1.86.1'
 GRPC_VERSION = grpc.__version__
 _version_not_supported = False
 
@@ -25,7 +25,7 @@ if _version_not_supported:
     )
 
 
-class NameServiceStub(object):
+class NameServiceStub:
     """Binds values to hierarchical paths. Each binding belongs to a session, is exclusive or shared, and is removed when
     the session ends. Locks and elections are names too: they appear here, but only LockService and ElectionService
     change them.
@@ -73,7 +73,7 @@ class NameServiceStub(object):
                 _registered_method=True)
 
 
-class NameServiceServicer(object):
+class NameServiceServicer:
     """Binds values to hierarchical paths. Each binding belongs to a session, is exclusive or shared, and is removed when
     the session ends. Locks and elections are names too: they appear here, but only LockService and ElectionService
     change them.
@@ -193,7 +193,7 @@ def add_NameServiceServicer_to_server(servicer, server):
 
 
  # This class is part of an EXPERIMENTAL API.
-class NameService(object):
+class NameService:
     """Binds values to hierarchical paths. Each binding belongs to a session, is exclusive or shared, and is removed when
     the session ends. Locks and elections are names too: they appear here, but only LockService and ElectionService
     change them.

@@ -5,7 +5,7 @@ import warnings
 
 from quorate.v1 import quorum_pb2 as quorate_dot_v1_dot_quorum__pb2
 
-GRPC_GENERATED_VERSION = '1.76.0'
+GRPC_GENERATED_VERSION = '1.86.1'
 GRPC_VERSION = grpc.__version__
 _version_not_supported = False
 
@@ -25,7 +25,7 @@ if _version_not_supported:
     )
 
 
-class QuorumServiceStub(object):
+class QuorumServiceStub:
     """Reports whether it is safe to write to shared data. Quorum is the right of one view to do so. Each grant of quorum
     has an epoch, and epochs always rise.
 
@@ -72,7 +72,7 @@ class QuorumServiceStub(object):
                 _registered_method=True)
 
 
-class QuorumServiceServicer(object):
+class QuorumServiceServicer:
     """Reports whether it is safe to write to shared data. Quorum is the right of one view to do so. Each grant of quorum
     has an epoch, and epochs always rise.
 
@@ -196,7 +196,7 @@ def add_QuorumServiceServicer_to_server(servicer, server):
 
 
  # This class is part of an EXPERIMENTAL API.
-class QuorumService(object):
+class QuorumService:
     """Reports whether it is safe to write to shared data. Quorum is the right of one view to do so. Each grant of quorum
     has an epoch, and epochs always rise.
 

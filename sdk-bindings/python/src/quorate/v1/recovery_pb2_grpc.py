@@ -5,7 +5,7 @@ import warnings
 
 from quorate.v1 import recovery_pb2 as quorate_dot_v1_dot_recovery__pb2
 
-GRPC_GENERATED_VERSION = '1.76.0'
+GRPC_GENERATED_VERSION = '1.86.1'
 GRPC_VERSION = grpc.__version__
 _version_not_supported = False
 
@@ -25,7 +25,7 @@ if _version_not_supported:
     )
 
 
-class RecoveryServiceStub(object):
+class RecoveryServiceStub:
     """Defines and controls services, and reports their recovery. Services are programs that the cluster runs.
 
     After each change of the cluster, a service starts as soon as the services on which it depends are ready. A service
@@ -87,7 +87,7 @@ class RecoveryServiceStub(object):
                 _registered_method=True)
 
 
-class RecoveryServiceServicer(object):
+class RecoveryServiceServicer:
     """Defines and controls services, and reports their recovery. Services are programs that the cluster runs.
 
     After each change of the cluster, a service starts as soon as the services on which it depends are ready. A service
@@ -267,7 +267,7 @@ def add_RecoveryServiceServicer_to_server(servicer, server):
 
 
  # This class is part of an EXPERIMENTAL API.
-class RecoveryService(object):
+class RecoveryService:
     """Defines and controls services, and reports their recovery. Services are programs that the cluster runs.
 
     After each change of the cluster, a service starts as soon as the services on which it depends are ready. A service

@@ -5,7 +5,7 @@ import warnings
 
 from quorate.v1 import role_pb2 as quorate_dot_v1_dot_role__pb2
 
-GRPC_GENERATED_VERSION = '1.76.0'
+GRPC_GENERATED_VERSION = '1.86.1'
 GRPC_VERSION = grpc.__version__
 _version_not_supported = False
 
@@ -25,7 +25,7 @@ if _version_not_supported:
     )
 
 
-class RoleServiceStub(object):
+class RoleServiceStub:
     """Moves promoted roles, and keeps the attributes of resource agents. `Service.promoted` defines a role, and GetRecovery
     shows it. Any agent accepts these calls, and forwards them to the primary.
     """
@@ -53,7 +53,7 @@ class RoleServiceStub(object):
                 _registered_method=True)
 
 
-class RoleServiceServicer(object):
+class RoleServiceServicer:
     """Moves promoted roles, and keeps the attributes of resource agents. `Service.promoted` defines a role, and GetRecovery
     shows it. Any agent accepts these calls, and forwards them to the primary.
     """
@@ -118,7 +118,7 @@ def add_RoleServiceServicer_to_server(servicer, server):
 
 
  # This class is part of an EXPERIMENTAL API.
-class RoleService(object):
+class RoleService:
     """Moves promoted roles, and keeps the attributes of resource agents. `Service.promoted` defines a role, and GetRecovery
     shows it. Any agent accepts these calls, and forwards them to the primary.
     """

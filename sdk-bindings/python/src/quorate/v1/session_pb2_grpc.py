@@ -5,7 +5,7 @@ import warnings
 
 from quorate.v1 import session_pb2 as quorate_dot_v1_dot_session__pb2
 
-GRPC_GENERATED_VERSION = '1.76.0'
+GRPC_GENERATED_VERSION = '1.86.1'
 GRPC_VERSION = grpc.__version__
 _version_not_supported = False
 
@@ -25,7 +25,7 @@ if _version_not_supported:
     )
 
 
-class SessionServiceStub(object):
+class SessionServiceStub:
     """Manages sessions, the leases of clients. When a session ends, everything that it holds is released: names, locks,
     elections, and places in queues and at barriers.
 
@@ -72,7 +72,7 @@ class SessionServiceStub(object):
                 _registered_method=True)
 
 
-class SessionServiceServicer(object):
+class SessionServiceServicer:
     """Manages sessions, the leases of clients. When a session ends, everything that it holds is released: names, locks,
     elections, and places in queues and at barriers.
 
@@ -192,7 +192,7 @@ def add_SessionServiceServicer_to_server(servicer, server):
 
 
  # This class is part of an EXPERIMENTAL API.
-class SessionService(object):
+class SessionService:
     """Manages sessions, the leases of clients. When a session ends, everything that it holds is released: names, locks,
     elections, and places in queues and at barriers.
 

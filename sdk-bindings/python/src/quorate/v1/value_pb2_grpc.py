@@ -5,7 +5,7 @@ import warnings
 
 from quorate.v1 import value_pb2 as quorate_dot_v1_dot_value__pb2
 
-GRPC_GENERATED_VERSION = '1.76.0'
+GRPC_GENERATED_VERSION = '1.86.1'
 GRPC_VERSION = grpc.__version__
 _version_not_supported = False
 
@@ -25,7 +25,7 @@ if _version_not_supported:
     )
 
 
-class ValueServiceStub(object):
+class ValueServiceStub:
     """Stores durable values. A value belongs to no session, and stays until it is deleted or its lease ends. A confirmed
     change survives a power failure of all machines. Names, in contrast, belong to sessions and end with them.
 
@@ -108,7 +108,7 @@ class ValueServiceStub(object):
                 _registered_method=True)
 
 
-class ValueServiceServicer(object):
+class ValueServiceServicer:
     """Stores durable values. A value belongs to no session, and stays until it is deleted or its lease ends. A confirmed
     change survives a power failure of all machines. Names, in contrast, belong to sessions and end with them.
 
@@ -322,7 +322,7 @@ def add_ValueServiceServicer_to_server(servicer, server):
 
 
  # This class is part of an EXPERIMENTAL API.
-class ValueService(object):
+class ValueService:
     """Stores durable values. A value belongs to no session, and stays until it is deleted or its lease ends. A confirmed
     change survives a power failure of all machines. Names, in contrast, belong to sessions and end with them.
 
