@@ -66,7 +66,7 @@ tools: check-tools ## Installs buf and the tools of the SDKs, as pinned
 ##@ Measure and explore
 
 bench: $(if $(PROGRAMS),,static-programs) ## Benchmarks the programs of a release beside other systems (root; two hours); ARGS=--quick, PROGRAMS=DIR
-	@.ci/need root go-1.26 python-clients
+	@.ci/need root go python-clients
 	$(if $(findstring --no-peers,$(ARGS)),,.ci/need corosync etcd etcd-3.7 keepalived pacemaker serf zookeeper || echo The benchmarks leave these out.)
 	PATH=$(abspath .tools/etcd-3.7):$$PATH QUORATE_BENCHMARK_PYTHON=$(abspath .tools/python-clients/bin/python) \
 	  QUORATE_TEST_PROGRAMS=$(abspath $(or $(PROGRAMS),$(TARGET)/$(MUSL)/dist)) \

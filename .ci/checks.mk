@@ -315,7 +315,7 @@ histories: programs $(SDKS:%=build-%)
 	$(BIN)/quorate-histories -programs $(BIN) -results "$$RESULTS" $(ARGS)
 
 etcd-lint:
-	needs go-1.26
+	needs go
 	tests/etcd/judges/check $(BIN) lint
 	cd tests/benchmark/clients/go
 	diff <(gofmt -l .) /dev/null
@@ -323,7 +323,7 @@ etcd-lint:
 	go vet .
 
 $(JUDGES:%=etcd-%): etcd-%: programs
-	needs go-1.26
+	needs go
 	tests/etcd/judges/check $(BIN) $* $(ARGS)
 
 upgrade: programs
@@ -335,7 +335,7 @@ upgrade: programs
 	QUORATE_PREVIOUS_PROGRAMS=$$folders $(NEXTEST) $(CRATES) --profile upgrade $(ARGS)
 
 benchmarks: programs
-	needs cargo-nextest root go-1.26 python-clients
+	needs cargo-nextest root go python-clients
 	export QUORATE_BENCHMARK_PYTHON=$(abspath .tools/python-clients/bin/python)
 	$(NEXTEST) --locked --workspace --profile benchmarks
 

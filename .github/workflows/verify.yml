@@ -36,15 +36,21 @@ jobs:
           cache: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 26
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version: "3.15"
       - uses: actions/setup-java@v5
         with:
           distribution: temurin
-          java-version: 17
+          java-version: 25
       - uses: mamba-org/setup-micromamba@v2
+      - name: Install Maven and GCC
+        run: |
+          curl --fail --silent --show-error https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven/3.10.3/apache-maven-3.10.3-bin.tar.gz |
+            tar --extract --gzip --directory "$RUNNER_TEMP"
+          micromamba create --quiet --yes --channel conda-forge --prefix "$RUNNER_TEMP/gcc" gcc=16
+          printf '%s\n' "$RUNNER_TEMP/apache-maven-3.10.3/bin" "$RUNNER_TEMP/gcc/bin" >>"$GITHUB_PATH"
       - name: make ${{ matrix.target }}
         env:
           CHROMIUM: /usr/bin/google-chrome
