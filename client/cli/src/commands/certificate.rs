@@ -6,7 +6,7 @@ use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::Path;
 
 use quorate::v1;
-use rcgen::{CertificateParams, KeyPair};
+use rcgen::{CertificateParams, KeyPair, PKCS_ECDSA_P256_SHA256};
 use serde_json::json;
 
 use crate::app::App;
@@ -21,7 +21,7 @@ const KEY_BEGIN: &str = "-----BEGIN PRIVATE KEY-----";
 pub async fn run(app: App, action: CertificateAction) -> Result<(), Failure> {
     match action {
         CertificateAction::Create { account, file, ttl, force } => {
-            let key_pair = KeyPair::generate().map_err(|error| unusable(&file, error))?;
+            let key_pair = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(|error| unusable(&file, error))?;
             let request = signing_request(&key_pair, &file)?;
             let issue = async |mut output: &std::fs::File| {
                 let response = app.client.create_certificate(&account, &request, ttl).await?;

@@ -172,7 +172,7 @@ fn a9_a11_hold_in_seeded_histories() {
 
 #[test]
 fn a9_recorded_key_is_refused_under_another_name() {
-    let (mut cluster, key) = (Cluster::new(), rcgen::KeyPair::generate().unwrap());
+    let (mut cluster, key) = (Cluster::new(), rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap());
     let fingerprint = public_key(key.serialized_der()).fingerprint();
     cluster.apply(Kind::Enrol(RecordedKey { node: "n4".into(), fingerprint, ..Default::default() })).unwrap();
     for names in [vec!["n1".to_owned()], vec!["n4".to_owned(), "n1".to_owned()]] {
