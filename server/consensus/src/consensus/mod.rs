@@ -265,8 +265,8 @@ impl<M: Machine> Consensus<M> {
         }
     }
 
-    /// Hands leadership over to another voter. Nothing happens when this node does not lead, or when the voter stores nothing
-    /// of this leader: its disk may have failed, and an attempt would leave the cluster without a leader.
+    /// Hands leadership over to another voter. Nothing happens when this node does not lead, when `to` is no voter, or when it
+    /// stores nothing of this leader: its disk may have failed, and an attempt would leave the cluster without a leader.
     pub fn transfer(&self, to: NodeId) {
         let Some(running) = self.0.running() else { return };
         let timeout = self.0.options.lease * lifecycle::MAX_SILENT_LEASES;
@@ -274,7 +274,9 @@ impl<M: Machine> Consensus<M> {
             let is_following = |metrics: &RaftMetrics<crate::raft::Types>| {
                 metrics.replication.as_ref().and_then(|all| all.get(&to.into())).is_some_and(Option::is_some)
             };
-            if running.raft.wait(Some(timeout)).metrics(is_following, "the successor follows").await.is_ok() {
+            let metrics = running.raft.wait(Some(timeout)).metrics(is_following, "the successor follows").await;
+            // The library would also make a learner the leader, and that leader could never change the voters.
+            if metrics.is_ok_and(|metrics| metrics.membership_config.voter_ids().any(|id| id == to.into())) {
                 // A library that has stopped leads no longer.
                 let _ = running.raft.trigger().transfer_leader(to.into()).await;
             }

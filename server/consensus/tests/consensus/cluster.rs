@@ -79,6 +79,20 @@ async fn leader_keeps_the_lead_when_its_successor_does_not_follow() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn leader_does_not_hand_over_to_a_learner() {
+    let mut cluster = Cluster::with_leader(3, options()).await;
+    cluster.open(4).await;
+    cluster.nodes[&4].join(CLUSTER).await.unwrap();
+    with_timeout("the learner is added", cluster.nodes[&1].set_learners(voters(&[4]))).await.unwrap();
+    cluster.propose(1, "before").await.unwrap();
+    cluster.wait_replicated(1, &[4]).await;
+    cluster.nodes[&1].transfer(id(4));
+    for _ in 0..20 {
+        cluster.propose(1, "after").await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn restarted_leader_does_not_wait_for_own_lease() {
     let mut cluster = Cluster::with_leader(3, Options { lease: Duration::from_secs(60), ..options() }).await;
     cluster.propose(1, "before").await.unwrap();
