@@ -14,6 +14,13 @@ def has_overloads(module: griffe.Object | griffe.Alias, old: griffe.Object | gri
     return bool(owner and owner.overloads.get(old.name))
 
 
+def is_harmless_base(change: griffe.Breakage) -> bool:
+    """Returns whether a removed base class was private, or is still there implicitly."""
+    (base,) = change.old_value
+    is_generic = base.canonical_path == "typing.Generic" and bool(change.obj.type_parameters)
+    return is_generic or base.canonical_path == "object" or base.canonical_name.startswith("_")
+
+
 released, today = (
     griffe.load("quorate", search_paths=[folder], allow_inspection=False, resolve_aliases=True) for folder in sys.argv[1:]
 )
@@ -21,6 +28,7 @@ changes = [
     change.explain(griffe.ExplanationStyle.ONE_LINE)
     for change in griffe.find_breaking_changes(released, today)
     if not (change.kind is griffe.BreakageKind.OBJECT_REMOVED and has_overloads(today, change.obj))
+    and not (change.kind is griffe.BreakageKind.CLASS_REMOVED_BASE and is_harmless_base(change))
 ]
 print("\n".join(changes), file=sys.stderr)
 sys.exit(bool(changes))

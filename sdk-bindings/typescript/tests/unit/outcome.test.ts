@@ -96,7 +96,8 @@ test("only methods that change something have unknown outcomes", LIMIT, async ()
 test("a change without a connection has a known outcome", LIMIT, async () => {
   const server = agent(() => {});
   await serving(server, async (endpoint) => {
-    await once(server.close(), "close");
+    server.close();
+    await once(server, "close");
     await using client = new q.Client({ endpoints: [endpoint], rounds: 1 });
     await assert.rejects(client.values.put("a", ""), { name: "Unavailable", outcomeUnknown: false });
   });
