@@ -136,6 +136,8 @@ def image(programs: Path) -> list[tuple[str, str, bool]]:
     """Returns the mounts that make the image: the programs, and their libraries unless they are static."""
     files = {f"/usr/bin/{name}": str(programs / name) for name in ("quorated", "quorate")}
     libraries = re.findall(r"(/\S+) \(0x", run("sh", "-c", 'ldd "$@" || true', "sh", *files.values()))
+    # The loader needs its cache for a library outside its default folders.
+    libraries += ["/etc/ld.so.cache"] if libraries else []
     return [(source, target, True) for target, source in (files | {path: path for path in libraries}).items()]
 
 
