@@ -26,17 +26,17 @@ var (
 
 const agentCount = 3
 
-// NewTestConfig returns settings for RunEtcd, which uses only WatchProgressNotifyInterval.
-func NewTestConfig(testing.TB) *embed.Config {
-	return &embed.Config{}
-}
-
-// RunEtcd starts a cluster for one test, and returns a client of a follower.
-func RunEtcd(t testing.TB, config *embed.Config) *kubernetes.Client {
+// RunEtcd starts a cluster for one test, and returns a client of a follower. Of the settings that the tweaks change, it uses only
+// WatchProgressNotifyInterval.
+func RunEtcd(t testing.TB, tweaks ...func(*embed.Config)) *kubernetes.Client {
 	if reason, ok := skips.Reasons[t.Name()]; ok && !*noSkips {
 		t.Skip(reason)
 	}
-	c := start(t, server(config))
+	var config embed.Config
+	for _, tweak := range tweaks {
+		tweak(&config)
+	}
+	c := start(t, server(&config))
 	leader, err := c.Leader(context.Background())
 	if err != nil {
 		t.Fatal(err)
@@ -56,7 +56,7 @@ func RunEtcd(t testing.TB, config *embed.Config) *kubernetes.Client {
 func server(config *embed.Config) cluster.Server {
 	var flags []string
 	if *onEtcd != "" {
-		if config != nil {
+		if config.WatchProgressNotifyInterval != 0 {
 			flags = append(flags, "--watch-progress-notify-interval", config.WatchProgressNotifyInterval.String())
 		}
 		return cluster.Etcd(*onEtcd, flags...)
