@@ -21,7 +21,7 @@ import (
 )
 
 // Version is the version of this package.
-const Version = "0.4.0"
+const Version = "0.5.0"
 
 // The bytes that an agent may send ahead, on one stream and on a connection. A page of a list fits the former.
 const streamWindow, connectionWindow = 2 << 20, 16 << 20

@@ -14,7 +14,7 @@ import { inTime, LATE } from "../core/wait.js";
 import type { Connecting } from "./options.js";
 import { connectLocally, needsGuard } from "./plaintext.js";
 
-const AGENT = "quorate-typescript/0.4.0";
+const AGENT = "quorate-typescript/0.5.0";
 /** Maximum size of a request, as in the agents. */
 const MAX_REQUEST = 1 << 20;
 /** Maximum size of a request for durable values, as in the agents: 2 MiB of values, and their paths and conditions. */

@@ -12,7 +12,7 @@ from quorate._core.plaintext import Address
 from quorate._core.tls import Certificates
 from quorate.options import ClientOptions
 
-VERSION = "0.4.0"
+VERSION = "0.5.0"
 
 
 Metadata = tuple[tuple[str, str], ...]

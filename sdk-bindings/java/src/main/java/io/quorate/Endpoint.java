@@ -25,7 +25,7 @@ import java.util.concurrent.TimeUnit;
  * channel without a connection is replaced when the TLS files have changed.
  */
 final class Endpoint {
-    private static final String VERSION = "0.4.0";
+    private static final String VERSION = "0.5.0";
 
     /** What all endpoints of a client have in common. */
     record Shared(
