@@ -10,7 +10,7 @@ use std::{
 
 /// Environment variable with the folder of prebuilt programs to test.
 const PROGRAMS_VARIABLE: &str = "QUORATE_TEST_PROGRAMS";
-/// Lists the folders with the programs of previous releases.
+/// Environment variable with the folder of the programs of the previous release.
 const PREVIOUS_VARIABLE: &str = "QUORATE_PREVIOUS_PROGRAMS";
 
 /// Paths of the programs.
@@ -39,20 +39,15 @@ pub fn cli_program() -> &'static Path {
     &binaries().quorate
 }
 
-/// Returns the folders with `quorated` and `quorate` of the releases from which clusters upgrade, the oldest first.
-/// `make check-upgrade` builds them, and lists their folders in `QUORATE_PREVIOUS_PROGRAMS`, separated by colons.
+/// Returns the folder with `quorated` and `quorate` of the previous release. `make check-upgrade` builds them, and names
+/// their folder in `QUORATE_PREVIOUS_PROGRAMS`.
 ///
 /// # Panics
-/// When that variable is not set, or a program is missing.
+/// When that variable is not set.
 #[must_use]
-pub fn previous_programs() -> Vec<PathBuf> {
-    let list = env::var_os(PREVIOUS_VARIABLE).filter(|list| !list.is_empty());
-    let list = list.unwrap_or_else(|| panic!("{PREVIOUS_VARIABLE} is not set: run `make check-upgrade`"));
-    let folders: Vec<PathBuf> = env::split_paths(&list).collect();
-    for program in folders.iter().flat_map(|folder| ["quorated", "quorate"].map(|name| folder.join(name))) {
-        assert!(program.is_file(), "{} is missing: run `make check-upgrade`", program.display());
-    }
-    folders
+pub fn previous_programs() -> PathBuf {
+    let folder = env::var_os(PREVIOUS_VARIABLE);
+    folder.unwrap_or_else(|| panic!("{PREVIOUS_VARIABLE} is not set: run `make check-upgrade`")).into()
 }
 
 /// Returns the programs, and builds them at the first call.

@@ -10,7 +10,7 @@ use quorate_core::{
     database::catalog::{Edit, Intent},
     recovery::{Directive, Switchover},
     types::{
-        Candidacy, Duration, Features,
+        Candidacy, Duration,
         service::{Count, Placement, Promotion, Restart, RoleRules, Safeguards, Service},
     },
 };
@@ -48,7 +48,6 @@ pub(crate) fn random(seed: u64, config: RunConfig, trace: bool) -> World {
     run.world.start_all();
     run.world.wait_for(MERGE_TIMEOUT, |world| world.all_have_quorum() && world.catalog().is_some());
     run.world.run_for(SECOND * 2);
-    run.world.use_features(Features::FENCING);
     run.define(Edit::Put);
     run.world.roles.has_faults = true;
     for _ in 0..run.rng.between(1, config.max_faults) {

@@ -81,8 +81,6 @@ impl FileLocation {
         };
         let database = self.open_database(file, false)?;
         let mut tables = WriteTables::begin(&database)?;
-        // Release 0.3.0 needs these tables.
-        [Table::Values, Table::Requests].into_iter().try_for_each(|table| tables.create(table))?;
         Machine::default().flush(&mut tables)?;
         tables.sync()?;
         Ok(database)

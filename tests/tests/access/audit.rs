@@ -44,7 +44,6 @@ mod as_root {
         admin.put_value("up", "").await.unwrap();
         let refusal_history = refusal_history().await;
         assert!(refusal_history.len() < 5 && refusal_history[0]["caller"]["account"] == "bob", "{refusal_history:?}");
-        // The write may have started a feature, which is a change too.
         let after = changes().await;
         assert!(after.starts_with(&before), "{after}");
     }

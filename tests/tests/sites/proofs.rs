@@ -202,22 +202,6 @@ async fn h10_new_ticket_of_a_service_waits_for_its_failed_stop() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn fencing_under_a_ticket_is_refused_while_another_site_would_ignore_it() {
-    let (mut sites, shop) = (Sites::form(&THREE_SITES).await, TicketService::default());
-    let agent = sites.site_mut("rome").agent_mut("n1");
-    agent.sigkill();
-    agent.spec_mut().flags.push("--disable-feature=fencing".into());
-    agent.restart();
-    let file = shop.file("db.toml");
-    fs::write(&file, "services.db = { command = ['sleep', '600'], ticket = 'shop', fencing = 'required' }").unwrap();
-    wait_until("the refusal", async || {
-        let plan = cli(&sites, "berlin").run(&["service", "apply", "--dry-run", file.to_str().unwrap()]).await;
-        plan.stderr.contains("'rome' does not support fencing")
-    })
-    .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn h10_ticket_waits_for_a_later_member_of_its_group() {
     let (mut sites, shop) = (Sites::form(&THREE_SITES).await, TicketService::default());
     let resource = open_with_failing_stop(&mut sites, &shop).await;

@@ -155,17 +155,6 @@ async fn move_interrupted_by_maintenance_reports_stopped_ticket() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn upgrade_refuses_program_without_feature_used_above() {
-    let sites = Sites::form(&THREE_SITES).await;
-    let paris = cli(&sites, "paris");
-    paris.wait_until_healthy().await;
-    paris.stdout(&["--at", LEVEL, "value", "put", "key", "value"]).await;
-    let file = sites.site("paris").agent("n1").spec().data.with_extension("toml");
-    fs::write(&file, format!("disabled_features = ['value-history']\n{}", fs::read_to_string(&file).unwrap())).unwrap();
-    paris.wait_for_output(&["upgrade", "--all", "--end-quorum"], "the cluster of clusters uses value-history").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn shutdown_warns_of_a_maintenance_and_of_the_loss_of_quorum_above() {
     let mut sites = Sites::form(&THREE_SITES).await;
     let (_shop, berlin) = (open_shop(&sites, "").await, cli(&sites, "berlin"));

@@ -11,7 +11,7 @@ const NODES: [&str; 3] = ["n1", "n2", "n3"];
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_endpoint_upgrades_all_nodes_and_the_leader_goes_last() {
-    let (previous, fixture) = (PreviousRelease::latest(), ServiceFixture::default());
+    let (previous, fixture) = (PreviousRelease::find(), ServiceFixture::default());
     let mut cluster = previous.plan(3).form_quorate().await;
     let (cli, client) = (cluster.cli(&["n1"]), client(&cluster));
     let services = vec![fixture.everywhere("web")];

@@ -1,10 +1,8 @@
 //! Tests with the previous release and the current release in one cluster.
 
-use std::path::Path;
-
 use quorate::{SessionOptions, v1};
 use quorate_tests::{
-    Cli, Cluster, MAX_WAIT, Probe, StreamChecker, agent_program,
+    Cluster, MAX_WAIT, Probe, StreamChecker, agent_program,
     services::{ServiceFixture, ready},
     sites::Sites,
     ticket_service::TicketService,
@@ -14,14 +12,6 @@ use quorate_tests::{
 use crate::{load::Load, support::*};
 
 const NODES: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];
-
-/// Installs a program on one node, restarts its agent, and waits until all have quorum.
-async fn switch_program(cluster: &mut Cluster, cli: &Cli, node: &str, program: &Path) {
-    cluster.agent_mut(node).spec_mut().install(program);
-    cli.stdout(&[&UPGRADE_ARGS[..], &["--wait=40s", node]].concat()).await;
-    assert_eq!(running_program(cluster, node), program.canonicalize().unwrap());
-    cluster.quorum_all().await;
-}
 
 /// Kills an agent that runs none of these services, and starts it again when the others have gone on without it.
 async fn crash(cluster: &mut Cluster, probe: &Probe) {
@@ -39,10 +29,10 @@ async fn crash(cluster: &mut Cluster, probe: &Probe) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn g1_five_nodes_upgrade_and_downgrade_under_load() {
-    let previous = PreviousRelease::latest();
+    let previous = PreviousRelease::find();
     let (old, new) = (previous.file("quorated"), agent_program());
     let sizes = [("berlin", 5), ("paris", 1), ("rome", 1)];
-    let mut sites = Sites::form_with_program(&sizes, &old, &["--disable-feature=value-history"]).await;
+    let mut sites = Sites::form_with_program(&sizes, &old, &[]).await;
     let (fixture, shop, client) = (ServiceFixture::default(), TicketService::default(), client(sites.site("berlin")));
     shop.define_in_all(&sites, &["berlin", "paris"]).await;
     shop.define_ticket(&cli(sites.site("paris")), "sites = [\"berlin\", \"paris\"]\n").await;
@@ -99,46 +89,42 @@ async fn g1_five_nodes_upgrade_and_downgrade_under_load() {
     streams.verify(sites.site("berlin"), &[]).await;
 }
 
-/// Upgrades three nodes of each previous release one after the other, while clients work and one of them holds a lock.
-async fn upgrade_each_release(certificates: Option<&Certificates>) {
-    for previous in PreviousRelease::all() {
-        let mut plan = previous.plan(3);
-        if let Some(certificates) = certificates {
-            plan.specs().iter_mut().for_each(|spec| certificates.secure_peers(spec));
-        }
-        let mut cluster = plan.form_quorate().await;
-        let (cli, client) = (cli(&cluster), client(&cluster));
-        let holder = client.open_session(SessionOptions::new().ttl(MAX_WAIT)).await.unwrap();
-        let token = holder.acquire(v1::LockClaim { path: "held".into(), ..<_>::default() }).await.unwrap().token;
-        let mut load = Load::start(&client).await;
-        for node in &NODES[..3] {
-            switch_program(&mut cluster, &cli, node, agent_program()).await;
-            load.wait_for_progress().await;
-        }
-        assert_eq!(client.lock("held").await.unwrap().holders[0].token, token, "S1: the lock was held throughout");
-        assert!(holder.is_live());
-        let before = client.value("count").await.unwrap().unwrap();
-        load.wait_for_progress().await;
-        let old = cli.stdout(&["value", "get", "count", "--revision", &before.modified_revision.to_string()]).await;
-        assert_eq!(old.trim().as_bytes(), before.value, "the history has started by itself");
+/// Upgrades three nodes one after the other, while clients work and one of them holds a lock.
+async fn upgrade_three_nodes(certificates: Option<&Certificates>) {
+    let mut plan = PreviousRelease::find().plan(3);
+    if let Some(certificates) = certificates {
+        plan.specs().iter_mut().for_each(|spec| certificates.secure_peers(spec));
     }
+    let mut cluster = plan.form_quorate().await;
+    let (cli, client) = (cli(&cluster), client(&cluster));
+    let holder = client.open_session(SessionOptions::new().ttl(MAX_WAIT)).await.unwrap();
+    let token = holder.acquire(v1::LockClaim { path: "held".into(), ..<_>::default() }).await.unwrap().token;
+    let mut load = Load::start(&client).await;
+    for node in &NODES[..3] {
+        switch_program(&mut cluster, &cli, node, agent_program()).await;
+        load.wait_for_progress().await;
+    }
+    assert_eq!(client.lock("held").await.unwrap().holders[0].token, token, "S1: the lock was held throughout");
+    assert!(holder.is_live());
+    let before = client.value("count").await.unwrap().unwrap();
+    load.wait_for_progress().await;
+    let old = cli.stdout(&["value", "get", "count", "--revision", &before.modified_revision.to_string()]).await;
+    assert_eq!(old.trim().as_bytes(), before.value, "the history has started by itself");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn g1_each_previous_release_upgrades_in_plain_text_and_keeps_a_lock() {
-    upgrade_each_release(None).await;
+async fn g1_previous_release_upgrades_in_plain_text_and_keeps_a_lock() {
+    upgrade_three_nodes(None).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn g1_each_previous_release_upgrades_with_tls_and_keeps_a_lock() {
-    upgrade_each_release(Some(&Certificates::new("ours"))).await;
+async fn g1_previous_release_upgrades_with_tls_and_keeps_a_lock() {
+    upgrade_three_nodes(Some(&Certificates::new("ours"))).await;
 }
 
-/// The upgrade procedure for agents of 0.1.0. `make check-upgrade FROM_COMMITS=b8a8264` runs this test with those
-/// agents.
 #[tokio::test(flavor = "multi_thread")]
 async fn full_restart_upgrade_keeps_data() {
-    let (previous, fixture) = (PreviousRelease::latest(), ServiceFixture::default());
+    let (previous, fixture) = (PreviousRelease::find(), ServiceFixture::default());
     let mut cluster = previous.plan(3).form_quorate().await;
     let client = client(&cluster);
     client.set_setting("voter_grace", "2m").await.unwrap();

@@ -8,17 +8,12 @@ use quorate_tests::{Cli, Cluster, MAX_WAIT, Plan, previous_programs, services::L
 /// Arguments that restart agents without a confirmation prompt.
 pub const UPGRADE_ARGS: [&str; 4] = ["upgrade", "--run", "--yes", "--timeout=30s"];
 
-/// The programs of a previous release.
+/// The programs of the previous release.
 pub struct PreviousRelease(PathBuf);
 
 impl PreviousRelease {
-    /// Returns all releases from which clusters upgrade.
-    pub fn all() -> Vec<Self> {
-        previous_programs().into_iter().map(|folder| Self(folder.canonicalize().unwrap())).collect()
-    }
-
-    pub fn latest() -> Self {
-        Self::all().pop().unwrap()
+    pub fn find() -> Self {
+        Self(previous_programs().canonicalize().unwrap())
     }
 
     pub fn file(&self, name: &str) -> PathBuf {
@@ -50,6 +45,14 @@ pub fn cli(cluster: &Cluster) -> Cli {
 /// Returns a client of all agents, with long timeouts and many retries.
 pub fn client(cluster: &Cluster) -> Client {
     Client::new(ClientOptions::new(endpoints(cluster)).call_timeout(MAX_WAIT).rounds(100)).unwrap()
+}
+
+/// Installs a program on one node, restarts its agent, and waits until all have quorum.
+pub async fn switch_program(cluster: &mut Cluster, cli: &Cli, node: &str, program: &Path) {
+    cluster.agent_mut(node).spec_mut().install(program);
+    cli.stdout(&[&UPGRADE_ARGS[..], &["--wait=40s", node]].concat()).await;
+    assert_eq!(running_program(cluster, node), program.canonicalize().unwrap());
+    cluster.quorum_all().await;
 }
 
 /// The file that the process of an agent runs.

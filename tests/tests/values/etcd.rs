@@ -288,16 +288,6 @@ async fn evicted_agent_keeps_no_connection_until_it_is_readmitted() {
 }
 
 #[tokio::test]
-async fn health_names_the_member_that_lacks_the_feature() {
-    let cluster = with_listeners(plan(1)).flags(&["--disable-feature=etcd-keys"]).start_with_quorum().await;
-    let etcd = Etcd::at(cluster.agent("n1"));
-    wait_until("the reason", async || {
-        http(&etcd.address, "GET /health", &[]).await.contains("does not support etcd-keys")
-    })
-    .await;
-}
-
-#[tokio::test]
 async fn stale_backup_has_the_keys_of_the_newest_copy() {
     let mut cluster = with_listeners(plan(5)).start_with_quorum().await;
     cluster.wait_for_all_voters("n1").await;

@@ -6,24 +6,22 @@ use quorate_tests::MAX_WAIT;
 use crate::support::*;
 
 #[tokio::test]
-async fn c2_retry_after_lock_release_gets_first_response_in_both_formats() {
-    for flags in [&[][..], &["--disable-feature=value-history"]] {
-        let cluster = plan(3).flags(flags).start_with_quorum().await;
-        let session = client(&cluster).open_session(SessionOptions::new().ttl(MAX_WAIT)).await.unwrap();
-        let token = session.acquire(v1::LockClaim { path: "lock".into(), ..<_>::default() }).await.unwrap().token;
-        let condition = token.map(v1::value_condition::Condition::HeldUnder);
-        let conditions = vec![v1::ValueCondition { path: "lock".into(), condition }];
-        let request = v1::PutValueRequest { conditions, request_id: "one".into(), ..put("a", "1") };
-        let first = stub(&cluster, "n1").put_value(request.clone()).await.unwrap().into_inner().modified_revision;
-        session.release("lock").await.unwrap();
-        for (node, request_age) in [("n2", None), ("n3", seconds(61))] {
-            let retry = stub(&cluster, node).put_value(v1::PutValueRequest { request_age, ..request.clone() }).await;
-            assert_eq!(retry.unwrap().into_inner().modified_revision, first, "{flags:?}");
-        }
-        let late = v1::PutValueRequest { request_id: "two".into(), request_age: seconds(61), ..put("b", "1") };
-        assert_reason(stub(&cluster, "n2").put_value(late).await, "REQUEST_FORGOTTEN");
-        assert_eq!(read_all(&client(&cluster)).await.len(), 1);
+async fn c2_retry_after_lock_release_gets_first_response() {
+    let cluster = plan(3).start_with_quorum().await;
+    let session = client(&cluster).open_session(SessionOptions::new().ttl(MAX_WAIT)).await.unwrap();
+    let token = session.acquire(v1::LockClaim { path: "lock".into(), ..<_>::default() }).await.unwrap().token;
+    let condition = token.map(v1::value_condition::Condition::HeldUnder);
+    let conditions = vec![v1::ValueCondition { path: "lock".into(), condition }];
+    let request = v1::PutValueRequest { conditions, request_id: "one".into(), ..put("a", "1") };
+    let first = stub(&cluster, "n1").put_value(request.clone()).await.unwrap().into_inner().modified_revision;
+    session.release("lock").await.unwrap();
+    for (node, request_age) in [("n2", None), ("n3", seconds(61))] {
+        let retry = stub(&cluster, node).put_value(v1::PutValueRequest { request_age, ..request.clone() }).await;
+        assert_eq!(retry.unwrap().into_inner().modified_revision, first);
     }
+    let late = v1::PutValueRequest { request_id: "two".into(), request_age: seconds(61), ..put("b", "1") };
+    assert_reason(stub(&cluster, "n2").put_value(late).await, "REQUEST_FORGOTTEN");
+    assert_eq!(read_all(&client(&cluster)).await.len(), 1);
 }
 
 #[tokio::test]

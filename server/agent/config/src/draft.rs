@@ -38,7 +38,7 @@ draft! {
         node_name: Slot<NodeName> => node_name "NAME",
         /// Folder for the node's identity [default: /var/lib/quorate]
         data_dir: Slot<PathBuf> => data_dir "DIR",
-        /// A feature that the cluster must not start to use, so that a downgrade stays possible; may be given several times
+        /// A new feature of this release that the cluster must not start, so that a downgrade stays possible; may be given several times
         #[serde(skip_serializing_if = "Vec::is_empty")]
         disabled_features: Vec<String> => disable_feature "FEATURE",
         api: ApiDraft,

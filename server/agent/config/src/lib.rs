@@ -105,10 +105,11 @@ impl Config {
     /// Returns warnings about settings that are allowed but look like mistakes, one sentence each.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
-        // No error: the name may be that of a later release, from which this agent was downgraded.
-        let unknown = self.disabled_features.iter().filter(|name| Features::from_name(name).is_none());
-        let known = Features::known();
-        let unknown = unknown.map(|name| format!("disabled_features has {name:?}, but this release has only {known}"));
+        // No error: the name may be left from an upgrade, or be that of a later release from which this agent was downgraded.
+        let is_new = |name| Features::from_name(name).is_some_and(|feature| Features::NEW.contains(feature));
+        let unknown = self.disabled_features.iter().filter(|name| !is_new(name));
+        let unknown = unknown
+            .map(|name| format!("disabled_features has {name:?}, which is no new feature of this release: remove it"));
         check::warnings(self).into_iter().chain(unknown).collect()
     }
 }

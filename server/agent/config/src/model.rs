@@ -27,7 +27,7 @@ pub struct Config {
     pub node_name: NodeName,
     /// Folder that holds the node's identity. One agent at a time uses it.
     pub data_dir: PathBuf,
-    /// Names of features that this agent does not support, so that the cluster does not start to use them.
+    /// Names of new features that this agent does not support, so that the cluster does not start to use them.
     pub disabled_features: Vec<String>,
     /// Where the public gRPC API listens.
     pub api_listen: SocketAddr,

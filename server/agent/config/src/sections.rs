@@ -119,6 +119,7 @@ impl Config {
         self.disabled_features
             .iter()
             .filter_map(|name| Features::from_name(name))
+            .map(|feature| feature.intersection(Features::NEW))
             .fold(Features::known(), Features::without)
     }
 

@@ -17,7 +17,7 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use prost::Message;
 use quorate_core::types::{
-    Features, Network, NodeName, ServiceName,
+    Network, NodeName, ServiceName,
     service::{
         Count, DEFAULT_GRACE, Failover, Fencing, InTransition, Placement, Restart, Safeguards, Service, WithoutQuorum,
     },
@@ -137,19 +137,6 @@ pub fn mounted_device(service: &Service) -> Option<String> {
         }
         _ => quorate_systemd::mounts(&[storage::mount_unit(&from)?.clone()]).pop_first().map(|(_, mount)| mount.device),
     }
-}
-
-/// Returns the features that a definition needs.
-#[must_use]
-pub fn features(from: &v1::Service) -> Features {
-    let when = |is_used: bool, feature| if is_used { feature } else { Features::default() };
-    when(!from.ticket.is_empty(), Features::TICKETS)
-        | when(from.fencing != 0 || from.probe.is_some(), Features::FENCING)
-        | when(
-            from.monitor_timeout.is_some() || from.stop_main_only || !from.secrets.is_empty(),
-            Features::DAEMON_OPTIONS,
-        )
-        | when(from.promoted.is_some() || from.pacemaker_commands, Features::ROLES | Features::FENCING)
 }
 
 /// Returns errors for checks that can never succeed. Only new definitions are refused for this, since stored

@@ -238,7 +238,6 @@ mod tests {
         assert_eq!((role.name.as_str(), role.is_single()), ("db:promoted", true));
         assert_eq!(role.as_role(), Some((&parsed.name, RoleRules::new(2, true))));
         assert_eq!(decode(0, &role.body).as_ref(), Ok(&**role));
-        assert!(features(&database(|_, _| ())).contains(quorate_core::types::Features::ROLES));
     }
 
     #[test]

@@ -7,10 +7,10 @@ use quorate_agent_runtime::driver::{Handle, Leadership, NodeReader};
 use quorate_agent_services::{Record, Rights, SupervisorChannels, SupervisorOrder};
 use quorate_core::{
     recovery::{
-        ENDING_TICKETS_PREFIX, OUTDATED_SITE, ProcessEvent, SiteSurvey, TICKET_TOKENS_PREFIX, TICKETS_PREFIX,
-        TicketHolder, TicketName, TicketRun,
+        ENDING_TICKETS_PREFIX, ProcessEvent, SiteSurvey, TICKET_TOKENS_PREFIX, TICKETS_PREFIX, TicketHolder,
+        TicketName, TicketRun,
     },
-    types::{Epoch, Features, Instant, NodeName, Path, Secret, SessionId, Slot, Token},
+    types::{Epoch, Instant, NodeName, Path, Secret, SessionId, Slot, Token},
     wire::{Act, Opening, SiteState},
 };
 use quorate_processes::{Moment, RightToRun};
@@ -46,8 +46,6 @@ pub(super) struct TicketTask {
     survey: Option<SiteSurvey>,
     /// The last state that the seat was given.
     state: SiteState,
-    /// A member of the cluster above that lacks fencing.
-    outdated_site: Option<NodeName>,
 }
 
 impl TicketTask {
@@ -71,7 +69,6 @@ impl TicketTask {
             facts,
             survey: None,
             state: SiteState::default(),
-            outdated_site: None,
         };
         let names = names.unwrap_or_default();
         for (prefix, is_ending) in [(TICKETS_PREFIX, false), (ENDING_TICKETS_PREFIX, true)] {
@@ -121,10 +118,6 @@ impl TicketTask {
             if let Some(SupervisorOrder { order, right, .. }) = work {
                 self.holder.on_order(now(), order, expiry_of(right));
             }
-            if is_tick && let Ok(members) = seat.inspect(|node| node.member_features()).await {
-                let outdated = members.into_iter().find(|(_, features)| !features.contains(Features::FENCING));
-                self.outdated_site = outdated.map(|(name, _)| name);
-            }
             self.update_site(is_tick).await;
             self.send_facts();
             let state = self.holder.site_state(now());
@@ -152,14 +145,12 @@ impl TicketTask {
         for ticket in self.holder.check_rights(now()) {
             tracing::warn!(%ticket, "the services of a ticket stop: the cluster above has not renewed it");
         }
-        let is_idle = self.holder.is_idle() && self.outdated_site.is_none();
+        let is_idle = self.holder.is_idle();
         if is_idle && !self.session.is_open() {
             return;
         }
         self.site.hold_tickets(self.holder.rights(now())).await;
-        let outdated = self.outdated_site.as_ref().map(|site| Arc::from(site.as_str().as_bytes()));
-        let mut desired: Vec<_> = self.holder.names().into_iter().filter_map(encode_name).collect();
-        desired.extend(outdated.and_then(|site| Some((Path::new(OUTDATED_SITE).ok()?, site))));
+        let desired: Vec<_> = self.holder.names().into_iter().filter_map(encode_name).collect();
         let secret = self.secret;
         let Ok(current) = self.site.inspect(move |node| bound_names(&node, secret)).await else { return };
         let (id, mut bound) = current.map_or((None, Names::new()), |(id, names)| (Some(id), names));

@@ -91,6 +91,24 @@ pub enum ChangeKind {
     },
 }
 
+impl ChangeKind {
+    /// Returns the features that the cluster must use before this change enters the log.
+    #[must_use]
+    pub fn needed_features(&self) -> Features {
+        // The other edits are those of operators, which an upgrade needs.
+        let defines =
+            |edit: &Edit| matches!(edit, Edit::Put(_) | Edit::UpdateInPlace(_) | Edit::Revert(_) | Edit::Fencing(_));
+        match self {
+            Self::Access(_) => Features::ACCESS_RULES,
+            Self::Attribute { .. } => Features::ROLES,
+            Self::Catalog { edits, .. } if edits.iter().any(defines) => {
+                Features::TICKETS | Features::DAEMON_OPTIONS | Features::FENCING | Features::ROLES
+            }
+            _ => Features::default(),
+        }
+    }
+}
+
 /// The result of a change.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Applied {

@@ -237,7 +237,7 @@ impl Database {
             self.history.append(recent);
         }
         match (self.rules.features.contains(Features::VALUE_HISTORY), is_own) {
-            // All voters must reach the same epoch, and earlier releases ignore the clock. So time 0 is passed.
+            // Entries from before the feature replay under their rules, which ignore the clock.
             (false, _) => self.skip_epochs(epoch, WallTime(0)),
             (true, false) => self.continue_at(self.epoch.next().max(Epoch(skip_numbers(epoch.0, wall, 1)))),
             // This log has granted all epochs since the backup, so they need not run ahead of the clock.
@@ -249,7 +249,7 @@ impl Database {
         let current = Arc::make_mut(&mut self.rules.catalog);
         let in_maintenance = current.in_maintenance.clone();
         current.restore(&catalog);
-        // The current maintenance is kept only with this feature: earlier releases end it, and all voters must agree.
+        // Entries from before the feature replay under their rules, which end the maintenance.
         if self.rules.features.contains(Features::FENCING) {
             let room = catalog::MAX_DRAINED.saturating_sub(in_maintenance.len());
             current.in_maintenance =

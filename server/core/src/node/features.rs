@@ -1,6 +1,7 @@
 //! Feature negotiation: the features that the members support, and the features that the cluster uses.
 //!
 //! ```text
+//!   reports --> leader: starts what all members support --> cluster database
 //!   cluster database --> voters --reports--> all members --> data folder; the handshake refuses nodes that lack one
 //! ```
 
@@ -30,6 +31,23 @@ impl Node {
     #[must_use]
     pub fn member_features(&self) -> Vec<(NodeName, Features)> {
         self.map_profiles(|profile| profile.features)
+    }
+
+    /// The features that all members of the view support; none without a view.
+    #[must_use]
+    pub fn common_features(&self) -> Features {
+        let supported = |name| self.profile_of(name).map(|profile| profile.features).unwrap_or_default();
+        self.integration
+            .members()
+            .map(|member| supported(&member.name))
+            .reduce(Features::intersection)
+            .unwrap_or_default()
+    }
+
+    /// The features that the cluster uses, or is about to start (G2).
+    pub(super) fn wanted_features(&self) -> Features {
+        let used = self.features_used();
+        if used.contains(self.settings.profile.features) { used } else { used | self.common_features() }
     }
 
     /// Returns the members of the view, each with its ability to represent this cluster in a cluster of clusters.

@@ -5,8 +5,7 @@ use alloc::{collections::BTreeSet, vec::Vec};
 
 use super::{Effect, Node};
 use crate::{
-    database::ChangeKind,
-    recovery::{Absences, Conditions, DutySupport, RETURN_TIME},
+    recovery::{Absences, Conditions, RETURN_TIME},
     types::{Duration, Features, NodeId, NodeName, Now},
 };
 
@@ -29,7 +28,6 @@ impl Node {
     /// Does the fencing work of one heartbeat.
     pub(super) fn run_fencing(&mut self, now: Now, out: &mut Vec<Effect>) {
         let (conditions, can_record, mut record) = (self.fencing_conditions(now), self.quorum.can_record(), None);
-        let duty_support = conditions.duties;
         let state = &self.recovery.catalog().fencing;
         for peer in self
             .channels
@@ -41,20 +39,17 @@ impl Node {
             self.channel(|channels, out| channels.limit_hold(now.at, &peer, out));
         }
         self.recovery(now, out, |recovery, out| record = recovery.on_conditions(now.at, conditions, can_record, out));
-        let record = match (record, duty_support) {
-            (None, _) | (_, DutySupport::None) => return,
-            (Some(_), DutySupport::OnDemand) => ChangeKind::Features(Features::FENCING),
-            (Some(record), DutySupport::InUse) => record,
-        };
-        self.quorum(|quorum, out| quorum.record_change(now, record, out));
+        if let Some(record) = record.filter(|_| self.features_used().contains(Features::FENCING)) {
+            self.quorum(|quorum, out| quorum.record_change(now, record, out));
+        }
     }
 
     fn fencing_conditions(&self, now: Now) -> Conditions {
-        let duties = self.duty_support(now);
+        let has_duties = self.settings.seat.is_none() && self.wanted_features().contains(Features::FENCING);
         let Some(Absences { leaving, targets, mut lost }) =
             self.recovery.absences().filter(|_| self.settings.seat.is_none())
         else {
-            return Conditions { duties, ..Conditions::default() };
+            return Conditions { has_duties, ..Conditions::default() };
         };
         let has_quorum_without = |failing: &BTreeSet<NodeName>| self.explain_quorum(now, failing, &leaving).has_quorum;
         // The fencing targets that can all be switched off without a loss of quorum.
@@ -73,7 +68,7 @@ impl Node {
         Conditions {
             has_quorum: self.is_settled() && epoch == self.recovery.revision().map(|(epoch, _)| epoch),
             absent_voters: (!self.recovery.catalog().fencing.unprobed.is_empty()).then(|| self.absent_voters(now)),
-            duties,
+            has_duties,
             quorum_ends: !leaving.is_empty() && !has_quorum_without(&BTreeSet::new()),
             expendable,
             never_seen: lost,
@@ -84,19 +79,5 @@ impl Node {
     fn absent_voters(&self, now: Now) -> BTreeSet<NodeName> {
         let voters = self.quorum_status(now).voters.into_iter().map(|voter| voter.name);
         voters.filter(|voter| self.integration.members().all(|member| member.name != *voter)).collect()
-    }
-
-    fn duty_support(&self, now: Now) -> DutySupport {
-        if self.settings.seat.is_some() {
-            return DutySupport::None;
-        } else if self.features_used().contains(Features::FENCING) {
-            return DutySupport::InUse;
-        } else if !self.quorum.is_primary() || self.recovery.catalog().services.is_empty() {
-            return DutySupport::None;
-        }
-        // An absent voter may run an earlier release and could not return, so the feature waits for all voters.
-        let can_enable = self.absent_voters(now).is_empty()
-            && self.member_features().iter().all(|(_, features)| features.contains(Features::FENCING));
-        if can_enable { DutySupport::OnDemand } else { DutySupport::None }
     }
 }

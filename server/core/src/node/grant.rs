@@ -34,7 +34,7 @@ impl Node {
     /// finished run-once services, and instances in maintenance.
     pub(super) fn record_in_database(&mut self, now: Now) {
         let mut effects = Vec::new();
-        self.quorum.record_features(now, self.features_used(), &mut effects);
+        self.quorum.record_features(now, self.wanted_features(), &mut effects);
         if let Some(ttl) = self.coordination.requested_longest_ttl() {
             self.quorum.record_longest_ttl(now, ttl, &mut effects);
         }

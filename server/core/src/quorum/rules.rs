@@ -66,11 +66,10 @@ impl Quorum {
         }
     }
 
-    /// Records the features in use that the database lacks, if this node is the leader. A forced cluster may have a
-    /// copy from before their start, while its members know of them.
-    pub fn record_features(&mut self, now: Now, used: Features, out: Out<'_>) {
-        if !self.rules.features.contains(used) {
-            self.record_change(now, ChangeKind::Features(used), out);
+    /// Records the features that the database lacks, if this node is the leader.
+    pub fn record_features(&mut self, now: Now, wanted: Features, out: Out<'_>) {
+        if !self.rules.features.contains(wanted) {
+            self.record_change(now, ChangeKind::Features(wanted), out);
         }
     }
 

@@ -47,8 +47,8 @@ pub use status::{
     ForecastScenario, NodeRecoveryStatus, PlannedChange, RecoveryStatus, ReplicaStatus, UnitStatus, Wait,
 };
 pub use tickets::{
-    ENDING_TICKETS_PREFIX, OUTDATED_SITE, SiteSurvey, TICKET_TOKENS_PREFIX, TICKETS_PREFIX, TicketHolder, TicketName,
-    TicketRight, TicketRights, TicketRun, TicketSurvey,
+    ENDING_TICKETS_PREFIX, SiteSurvey, TICKET_TOKENS_PREFIX, TICKETS_PREFIX, TicketHolder, TicketName, TicketRight,
+    TicketRights, TicketRun, TicketSurvey,
 };
 pub use unit::MAX_REASON_BYTES;
 
@@ -70,8 +70,8 @@ pub use fencer::DeviceCheck;
 use member::Member;
 pub use member::{FenceEvent, FenceWork};
 pub use primary::{
-    Absences, Conditions, DutySupport, FenceStage, NodeFencing, RETURN_TIME, SwitchoverPlan, Tickets, failover_times,
-    fence_waits, freeze_warning, new_service_with_role, removes_maintained_role, role_change_error, runner_releases,
+    Absences, Conditions, FenceStage, NodeFencing, RETURN_TIME, SwitchoverPlan, Tickets, failover_times, fence_waits,
+    freeze_warning, new_service_with_role, removes_maintained_role, role_change_error, runner_releases,
     storage_warning,
 };
 use primary::{Outbox, Primary};
@@ -97,8 +97,8 @@ pub struct Recovery {
     primary: Option<Primary>,
     /// The primary's state from an earlier grant, kept until this node leads again.
     former_primary: Option<Primary>,
-    /// Whether duties could be recorded at the last heartbeat. A new primary starts with this value.
-    duty_support: DutySupport,
+    /// Whether the cluster recorded duties at the last heartbeat. A new primary starts with this value.
+    has_duties: bool,
     catalog: Arc<Catalog>,
     grant: Option<Grant>,
     /// Messages that wait for the next event, because there were too many at once.
@@ -116,12 +116,12 @@ impl Recovery {
     #[must_use]
     pub fn new(settings: &Settings) -> Self {
         let (member, is_seat) = (Member::new(settings), settings.seat.is_some());
-        let (catalog, backlog, ticket_rights, duties) = <_>::default();
+        let (catalog, backlog, ticket_rights) = <_>::default();
         Self {
             member,
             primary: None,
             former_primary: None,
-            duty_support: duties,
+            has_duties: !is_seat,
             catalog,
             grant: None,
             backlog,
@@ -152,7 +152,7 @@ impl Recovery {
         self.set_primary_epoch(None);
         if let (Some(grant), Some(PrimaryConfig { hosts, recorded, exclusive_since })) = (grant, config) {
             let mut primary = Primary::new(now, grant, self.catalog.clone(), hosts, self.is_seat);
-            primary.conditions.duties = self.duty_support;
+            primary.conditions.has_duties = self.has_duties;
             primary.least_epoch = self.least_epoch;
             primary.exclusive_since = exclusive_since;
             if let Some(former) = self.former_primary.take() {
@@ -289,7 +289,7 @@ impl Recovery {
         can_record: bool,
         out: Out<'_>,
     ) -> Option<ChangeKind> {
-        self.duty_support = conditions.duties;
+        self.has_duties = conditions.has_duties;
         let outbox = self.primary.as_mut()?.on_timer(now, conditions, can_record);
         if !outbox.is_empty() {
             self.flush(now, outbox, out);

@@ -68,7 +68,7 @@ use self::{
 pub use self::{
     duties::{is_unmanaged, runner_releases},
     fence_status::{FenceStage, NodeFencing, freeze_warning, storage_warning},
-    fencing::{Absences, Conditions, DutySupport, RETURN_TIME},
+    fencing::{Absences, Conditions, RETURN_TIME},
     forecast::{failover_times, fence_waits},
     role_changes::{new_service_with_role, removes_maintained_role, role_change_error},
     switchover::SwitchoverPlan,

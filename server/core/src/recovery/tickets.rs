@@ -19,7 +19,5 @@ pub use survey::{SiteSurvey, TicketSurvey};
 pub const TICKETS_PREFIX: &str = "_quorate/tickets/";
 /// Prefix of the names of the tickets that a site returns once their services have stopped.
 pub const ENDING_TICKETS_PREFIX: &str = "_quorate/ending-tickets/";
-/// Name that a site has while another site lacks fencing, and would not wait for it. Its value is that site.
-pub const OUTDATED_SITE: &str = "_quorate/outdated-site";
 /// Prefix of the names that keep the token of each ticket for the next seat.
 pub const TICKET_TOKENS_PREFIX: &str = "_quorate/ticket-tokens/";

@@ -33,6 +33,8 @@ impl Features {
     pub const ROLES: Self = Self(1 << 5);
     /// The key space of etcd's clients. An agent without it would skip its changes, and leave it out of backups.
     pub const ETCD_KEYS: Self = Self(1 << 6);
+    /// The features that the previous release lacks. Only these can be disabled.
+    pub const NEW: Self = Self(0);
 
     /// All features of this release.
     #[must_use]

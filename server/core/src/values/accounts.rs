@@ -18,7 +18,7 @@ const KEY: &[u8] = b"writers";
 pub struct Accounts(BTreeMap<Vec<u8>, [u64; 2]>);
 
 impl Accounts {
-    /// Reads the counts. A file of release 0.3.0 may have none.
+    /// Reads the counts. A file of format 1 may have none.
     pub fn load(tables: &dyn Tables) -> Result<Self> {
         let Some(row) = tables.get(Table::Meta, KEY)? else { return Self::count(tables) };
         let (mut accounts, mut rest) = (Self::default(), row.as_slice());

@@ -5,7 +5,7 @@ use super::{
     tables::{Result, StorageError, Table, Tables, TablesMut},
 };
 
-/// Key of the format: 1 as of release 0.3.0, or 2 with history.
+/// Key of the format: 1 without history, 2 with it.
 const FORMAT_KEY: &[u8] = b"format";
 /// Key of the counters of both formats.
 pub const HEAD_KEY: &[u8] = b"head";

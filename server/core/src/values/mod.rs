@@ -5,8 +5,8 @@
 //!   leader's clock --> Machine::poll --> Cleanup     Tables --> Export: batches of rows for a peer or a backup
 //! ```
 //!
-//! Until a cluster uses the feature `value-history`, the machine decides and stores exactly as release 0.3.0 does
-//! (*format 1*). The first entry after that raises the format to 2. No row is rewritten: earlier rows stay valid.
+//! Log entries from before the feature `value-history` are stored data: they replay under their own rules, and leave
+//! tables of *format 1*. The first entry after that raises the format to 2. No row is rewritten: earlier rows stay valid.
 //! The module [`etcd`] keeps a second key space in the same tables.
 
 mod accounts;

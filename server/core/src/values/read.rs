@@ -88,8 +88,8 @@ impl<'a> Reader<'a> {
 
     /// Reads a page.
     pub fn page(&self, query: &Query) -> Result<Result<Page, RevisionUnavailable>, StorageError> {
-        let Head { oldest, revision: newest, has_history, .. } = self.head;
-        let revision = if query.revision == 0 || !has_history { newest } else { query.revision };
+        let Head { oldest, revision: newest, .. } = self.head;
+        let revision = if query.revision == 0 { newest } else { query.revision };
         if revision < oldest + u64::from(query.replaced) || query.revision > newest {
             return Ok(Err(RevisionUnavailable { oldest, newest }));
         }

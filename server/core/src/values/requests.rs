@@ -176,7 +176,7 @@ impl Requests {
         self.push(tables, row, change.account(), id.as_bytes())
     }
 
-    /// Stores a success and forgets old ones, exactly as release 0.3.0 does.
+    /// Stores a success and forgets old ones, for an entry from before `value-history`. All voters must replay it alike.
     pub fn store_in_format_1(
         &mut self,
         tables: &mut dyn TablesMut,
@@ -231,7 +231,7 @@ fn hash(account: &[u8], id: &[u8]) -> u32 {
     hasher.finish() as u32
 }
 
-/// Returns a digest that distinguishes two requests with the same id. The fields of release 0.3.0 keep their digest.
+/// Returns a digest that distinguishes two requests with the same id. Digests are stored, so a field that is not set adds nothing.
 fn digest(change: &ValuesChange) -> u64 {
     let mut hasher = SipHasher13::new();
     let mut add = |bytes: &[u8]| {

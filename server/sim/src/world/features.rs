@@ -1,8 +1,8 @@
-//! Simulated upgrades: hosts with different releases, and the activation of features.
+//! Simulated upgrades: hosts with different releases.
 
 use std::sync::Arc;
 
-use quorate_core::{database::ChangeKind, types::Features};
+use quorate_core::types::Features;
 
 use super::World;
 
@@ -14,15 +14,9 @@ impl World {
         }
     }
 
-    /// Whether the agent on a host would allow these features to start.
+    /// Whether the agent on a host runs, and knows that the cluster uses these features.
     #[must_use]
-    pub fn allows_features(&self, host: usize, features: Features) -> bool {
-        let members = self.hosts[host].node.as_ref().map(quorate_core::Node::member_features).unwrap_or_default();
-        !members.is_empty() && members.iter().all(|(_, supported)| supported.contains(features))
-    }
-
-    /// Makes the cluster use these features. Returns whether a leader could commit that.
-    pub fn use_features(&mut self, features: Features) -> bool {
-        self.commit_change(|_| Some(ChangeKind::Features(features))).is_some()
+    pub fn uses_features(&self, host: usize, features: Features) -> bool {
+        self.hosts[host].node.as_ref().is_some_and(|node| node.features_used().contains(features))
     }
 }

@@ -11,7 +11,7 @@ use quorate_core::{
     database::{ChangeKind, catalog::Edit, fencing::Proof},
     recovery::{FenceEvent, FenceWork, runner_releases},
     types::{
-        DeviceName, Duration, Epoch, Features, Instant, ServiceName, Slot,
+        DeviceName, Duration, Epoch, Instant, ServiceName, Slot,
         fencing::{Device, FenceConfig, WatchdogTerm},
         service::{Fencing, Service},
     },
@@ -107,7 +107,7 @@ impl World {
         }
         self.fencing.is_active = true;
         self.schedule(self.time, SimEvent::Fencing);
-        self.use_features(Features::FENCING) && self.edit_catalog(vec![Edit::Fencing(Arc::new(config))])
+        self.edit_catalog(vec![Edit::Fencing(Arc::new(config))])
     }
 
     /// Records a runner's report that its instance has ended.

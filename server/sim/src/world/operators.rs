@@ -7,7 +7,7 @@ use quorate_core::{
     database::catalog::{Catalog, Edit, Intent, Scope},
     recovery::{Directive, ParticipantCall, ParticipantSpec},
     types::{
-        Duration, Epoch, Features, NodeName, ServiceName, Slot,
+        Duration, Epoch, NodeName, ServiceName, Slot,
         service::{Count, Failover, InTransition, Placement, Restart, Service, WithoutQuorum},
     },
     wire::Phase,
@@ -139,9 +139,6 @@ impl World {
                 let service = if is_above { to_ticket(rng, &service) } else { service };
                 known.push(name(number));
                 edits.push(Edit::Put(service));
-            }
-            if !is_above && count.is_multiple_of(2) {
-                self.use_features(Features::FENCING);
             }
             self.edit_catalog(edits);
             return;

@@ -9,7 +9,6 @@ use quorate_agent_wire::access as records;
 use quorate_core::{
     access::{AccessMode, AccessState, MAX_ENTRIES, Need, Right},
     database::{Applied, ChangeKind},
-    types::Features,
 };
 use quorate_proto::store::v1::access_request::Kind as AccessRequestKind;
 
@@ -30,7 +29,6 @@ impl Caller {
         edit: impl Fn(&mut AccessState) -> Result<(), ApiError> + Send,
     ) -> Result<(Arc<AccessState>, Vec<String>), ApiError> {
         self.handle.cluster().ok_or_else(ApiError::unformed)?;
-        self.check_features(Features::ACCESS_RULES).await?;
         let mut min_revision = 0;
         for _ in 0..MAX_ATTEMPTS {
             let before = self.gate.rules.current(min_revision).await?;
@@ -52,7 +50,6 @@ impl Caller {
                 self.await_rules_committed(before.revision).await?;
                 return Ok((before, changes));
             }
-            self.use_features(Features::ACCESS_RULES).await?;
             let next = Arc::new(AccessState { revision: before.revision + 1, ..next });
             match self.change(ChangeKind::Access(next.clone())).await? {
                 Applied::Done => {

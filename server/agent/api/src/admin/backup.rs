@@ -11,7 +11,6 @@ use quorate_agent_runtime::{
 use quorate_backup::{BLOCK_HEADER_BYTES, VALUES_MARKER, encode_block};
 use quorate_core::{
     StaleReason,
-    types::Features,
     values::{Export, MemoryTables, Query},
 };
 use quorate_proto::{
@@ -123,10 +122,7 @@ async fn values_snapshot(caller: &Caller) -> Result<(Option<Arc<View>>, u64, boo
         let text =
             "this node does not vote, so it has no current copy of the durable values: take the backup from a voter";
         let etcd = latest_etcd_status(caller).await?;
-        // A forced cluster raises the revision also without keys.
-        let has_keys = etcd.quota_bytes > 0
-            || etcd.leases > 0
-            || etcd.revision > 1 && caller.is_feature_in_use(Features::ETCD_KEYS);
+        let has_keys = etcd.quota_bytes > 0 || etcd.leases > 0 || etcd.written;
         let page = Some(latest.await?).filter(|page| page.values.is_empty() && !has_keys);
         return page
             .map(|page| (None, page.revision, false))
@@ -142,11 +138,8 @@ async fn values_snapshot(caller: &Caller) -> Result<(Option<Arc<View>>, u64, boo
     Ok((Some(Arc::new(view)), revision, stale))
 }
 
-/// Returns the leader's status of the keys of etcd's clients; zeros while a member lacks their feature.
+/// Returns the leader's status of the keys of etcd's clients.
 async fn latest_etcd_status(caller: &Caller) -> Result<EtcdStatus, ApiError> {
-    if caller.check_features(Features::ETCD_KEYS).await.is_err() {
-        return Ok(EtcdStatus::default());
-    }
     let answer = caller.request_leader(EtcdRequest { kind: Some(etcd_request::Kind::Status(true)) }).await?;
     Ok(answer.status.unwrap_or_default())
 }

@@ -106,8 +106,10 @@ impl Restore {
                 return Err(ApiError::ClusterState { state: "maintenance", text }.into());
             }
         }
-        let mut staging =
-            Staging { caller, restore_id: Uuid::new_v4().as_u64_pair().0, pieces: 0, features: rules.features };
+        if !self.dry_run {
+            caller.require_features(rules.features | Features::VALUE_HISTORY).await?;
+        }
+        let mut staging = Staging { caller, restore_id: Uuid::new_v4().as_u64_pair().0, pieces: 0 };
         // The last piece waits for the end of the file, so a small file that is damaged adds nothing to the log.
         let (mut last, mut bytes) = (None, 0);
         while let Some(Part::Piece(piece)) = self.next_part().await? {
@@ -127,12 +129,6 @@ impl Restore {
         } else {
             if let Some(piece) = last {
                 staging.add(piece).await?;
-            }
-            caller.use_features(rules.features).await?;
-            // Without this feature a restore skips so many epochs that the tokens of tickets would run out.
-            let has_tickets = rules.catalog.services.values().any(|service| service.ticket.is_some());
-            if caller.info.level > 0 || has_tickets && caller.check_features(Features::VALUE_HISTORY).await.is_ok() {
-                caller.start_value_history(true).await?;
             }
             sleep(delay_before_skip(backup.database.epoch.max(caller.database().await?.epoch), wall())).await;
             // A forced cluster has the rules of its predecessor, with all revocations since the backup (D4).
@@ -188,8 +184,6 @@ struct Staging<'a> {
     caller: &'a Caller,
     restore_id: u64,
     pieces: u64,
-    /// The features that the cluster of the backup used.
-    features: Features,
 }
 
 impl Staging<'_> {
@@ -198,12 +192,10 @@ impl Staging<'_> {
     }
 
     async fn add(&mut self, piece: Vec<u8>) -> Result<(), ApiError> {
-        if self.pieces == 0 {
-            self.caller.start_value_history(self.features.contains(Features::VALUE_HISTORY)).await?;
-            if self.features.contains(Features::ETCD_KEYS) {
-                self.caller.use_features(Features::ETCD_KEYS).await?;
-            }
-        } else if self.pieces.is_multiple_of(PIECES_PER_SPACE_CHECK) && is_any_voter_full(&self.caller.handle).await {
+        if self.pieces > 0
+            && self.pieces.is_multiple_of(PIECES_PER_SPACE_CHECK)
+            && is_any_voter_full(&self.caller.handle).await
+        {
             return Err(ApiError::DISK_FULL);
         }
         self.pieces += 1;

@@ -12,9 +12,6 @@ use siphasher::sip::SipHasher13;
 
 use crate::shared::{context::Caller, error::ApiError};
 
-/// The features that the keys need.
-const FEATURES: Features = Features(Features::ETCD_KEYS.0 | Features::VALUE_HISTORY.0);
-
 /// The text of [`Error::Incomplete`].
 pub const INCOMPLETE: &str = "the copy of etcd's keys is incomplete: wait for its end, or run `quorate value copy-etcd --from HOST:PORT --replace`";
 
@@ -46,12 +43,19 @@ impl Caller {
         !self.permit.can_see_rules()
     }
 
+    /// Returns whether this node's copy has had keys of etcd's clients, or a known node has a listener for them.
+    ///
+    /// # Errors
+    /// [`ApiError::Stopping`].
+    pub async fn may_have_etcd_clients(&self) -> Result<bool, ApiError> {
+        let had_keys = self.handle.local_values().is_some_and(|values| values.store().usage().etcd.was_written);
+        Ok(had_keys || self.handle.nodes().await?.iter().any(|node| !node.profile.etcd_url.is_empty()))
+    }
+
     /// Makes a change. It is sent again only while no attempt can have had an effect, since etcd's requests have no ids (C2).
     pub async fn change_keys<T: Message + Default>(&self, kind: etcd_change::Kind) -> Revised<T> {
         self.check_cluster()?;
-        if !self.is_feature_in_use(FEATURES) {
-            Box::pin(self.use_features(FEATURES)).await?;
-        }
+        self.require_features(Features::ETCD_KEYS | Features::VALUE_HISTORY).await?;
         let change = EtcdChange { kind: Some(kind), restricted: self.has_restricted_leases(), disk_full: false };
         let _memory = self.memory.admit_change(change.encoded_len()).await?;
         self.request_keys(Kind::Change(change)).await.map_err(|failure| match failure {
@@ -63,9 +67,6 @@ impl Caller {
     /// Asks the leader.
     pub async fn read_keys<T: Message + Default>(&self, kind: Kind) -> Revised<T> {
         self.check_cluster()?;
-        if !self.is_feature_in_use(FEATURES) {
-            self.check_features(FEATURES).await?;
-        }
         self.request_keys(kind).await
     }
 

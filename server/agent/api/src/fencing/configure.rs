@@ -13,7 +13,7 @@ use quorate_core::{
         catalog::{Catalog, Edit},
     },
     recovery::{freeze_warning, storage_warning},
-    types::{Features, fencing::FenceConfig},
+    types::fencing::FenceConfig,
 };
 use quorate_proto::v1::{self, ConfigureFencingRequest, ConfigureFencingResponse};
 use tokio::time::{Duration, Instant, timeout_at};
@@ -35,7 +35,6 @@ pub(super) async fn configure(
     if caller.info.level > 0 {
         return Err(ApiError::bad_request("config", "sites are not fenced: define the devices in each site"));
     }
-    caller.check_features(Features::FENCING).await?;
     let before = caller.latest_database().await?.rules.catalog;
     let mut revision = before.revision;
     let config = device::config(&requested, &before.fencing.config, revision + 1)
@@ -50,7 +49,6 @@ pub(super) async fn configure(
         if request.expected_revision.is_some_and(|expected| expected != revision) {
             return Err(OUTDATED_ERROR);
         }
-        caller.use_features(Features::FENCING).await?;
         if caller.change(ChangeKind::Catalog { edits, expected: revision }).await? != Applied::Done {
             return Err(OUTDATED_ERROR);
         }

@@ -10,7 +10,7 @@ use quorate_core::{
     access::{Need, Right},
     database::{Applied, ChangeKind, catalog::Edit, fencing::FenceChange},
     recovery::instance_path,
-    types::{Features, NodeName},
+    types::NodeName,
     wire::{Act, Denial},
 };
 use quorate_proto::{
@@ -151,7 +151,6 @@ impl FencingService for Handlers {
 
     async fn test_fencing(&self, request: Request<TestFencingRequest>) -> RpcResult<TestFencingResponse> {
         let caller = Caller::of(&request)?;
-        caller.check_features(Features::FENCING).await?;
         let TestFencingRequest { power_off_node, level } = request.into_inner();
         match power_off_node.as_str() {
             "" if level != 0 => return Err(ApiError::bad_request("level", "needs power_off_node").into()),

@@ -13,10 +13,10 @@ use quorate_core::{
         Applied, ChangeKind,
         catalog::{Catalog, CatalogError, Edit, MAX_SERVICES},
     },
-    recovery::{OUTDATED_SITE, TICKETS_PREFIX, failover_times},
+    recovery::{TICKETS_PREFIX, failover_times},
     types::{
-        Duration, Features, ServiceName,
-        service::{LossTimes, MAX_LOSS_TIME, Service},
+        Duration, ServiceName,
+        service::{MAX_LOSS_TIME, Service},
     },
 };
 use quorate_proto::{
@@ -47,10 +47,6 @@ impl RecoveryRpc {
             let text = format!("ticket {name}: stop_within (loss_timeout in the API): at most {limit:?} are allowed");
             return Err(ApiError::ServiceInvalid(text));
         }
-        let is_slow = has_duties && services.values().any(|service| service.loss_time() > LossTimes::LOCAL.max);
-        let features = if is_slow { Features::FENCING } else { Features::default() };
-        let features = request.services.iter().fold(features, |all, service| all | definition::features(service));
-        self.0.check_features(features).await?;
         let mut descriptions = BTreeMap::new();
         for _ in 0..MAX_ATTEMPTS {
             // A voter makes a dry run also without quorum.
@@ -66,9 +62,6 @@ impl RecoveryRpc {
             self.0.check_roles(catalog, &changed, request.dry_run).await?;
             let fenced = changed.fenced_tickets();
             let newly_fenced: Vec<_> = fenced.difference(&catalog.fenced_tickets()).map(ToString::to_string).collect();
-            if !newly_fenced.is_empty() {
-                self.check_other_sites().await?;
-            }
             let mut response = ApplyServicesResponse {
                 header: self.0.database_header(&database),
                 revision: catalog.revision,
@@ -105,10 +98,8 @@ impl RecoveryRpc {
                 response.warnings.extend(fence_wait_warnings(catalog, &changed));
                 response.warnings.extend(self.check_preferred_nodes(&database, &changed).await?);
             }
-            if database.rules.features.contains(Features::FENCING) {
-                self.prepare_rollbacks(catalog, &mut edits, request.dry_run).await?;
-                response.warnings.extend(edits.iter().filter_map(|edit| shrink_warning(catalog, &changed, edit)));
-            }
+            self.prepare_rollbacks(catalog, &mut edits, request.dry_run).await?;
+            response.warnings.extend(edits.iter().filter_map(|edit| shrink_warning(catalog, &changed, edit)));
             fit_warnings(&mut response.warnings);
             let change = CatalogChange {
                 expected_revision: catalog.revision,
@@ -126,14 +117,6 @@ impl RecoveryRpc {
             response.changes.iter_mut().for_each(|change| change.goes_on &= !restarted.contains(&change.name));
             if request.dry_run {
                 return Ok(response);
-            }
-            self.0.use_features(features).await?;
-            if has_duties
-                && services.values().any(|service| {
-                    service.has_rolling_changes() || service.dependencies().next().is_some() || service.safeguards.probe
-                })
-            {
-                self.0.start_feature(Features::FENCING, false).await?;
             }
             let expected = catalog.revision;
             match self.0.change(ChangeKind::Catalog { edits, expected }).await? {
@@ -164,15 +147,6 @@ impl RecoveryRpc {
             )
         };
         Ok(held.await?.iter().map(warning).collect())
-    }
-
-    /// Refuses new fencing for a service with a ticket while another site would ignore it.
-    async fn check_other_sites(&self) -> Result<(), ApiError> {
-        let outdated = self.0.handle.inspect(|access| {
-            let holder = access.state()?.name(OUTDATED_SITE)?.holders.values().next()?;
-            Some(String::from_utf8_lossy(&holder.value).into_owned())
-        });
-        outdated.await?.map_or(Ok(()), |name| Err(ApiError::TooOld { name, features: Features::FENCING }))
     }
 }
 
@@ -325,6 +299,7 @@ fn shared_unit_errors(catalog: &Catalog) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use quorate_core::types::service::LossTimes;
 
     use super::*;
 

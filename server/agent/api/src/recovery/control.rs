@@ -2,7 +2,7 @@
 
 use quorate_core::{
     database::catalog::{Catalog, Edit, Intent, Scope},
-    types::{Features, NodeName, ServiceName},
+    types::{NodeName, ServiceName},
 };
 use quorate_proto::{
     store::v1::{
@@ -88,7 +88,6 @@ impl RecoveryRpc {
         RestartInstance { service: name, instance, node_name }: RestartInstance,
     ) -> Result<u64, ApiError> {
         let field = "action.restart_instance";
-        self.0.check_features(Features::FENCING).await?;
         match self.catalog().await?.services.get(&parse_service_or_role(field, &name)?) {
             None => return Err(ApiError::ServiceNotFound { name }),
             Some(definition) if definition.task => {
@@ -113,7 +112,6 @@ impl RecoveryRpc {
         if self.0.info.level > 0 {
             return Err(ApiError::bad_request("action.shut_down", "shut each site down by itself"));
         }
-        self.0.check_features(Features::FENCING).await?;
         let catalog = self.catalog().await?;
         if self.has_instances_in_maintenance(&catalog).await? {
             return Err(ApiError::ClusterState {

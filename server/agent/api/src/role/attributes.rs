@@ -1,11 +1,8 @@
 //! `ListAttributes` and `SetAttribute`. Both read from the primary, whose placement uses the scores (P4).
 
-use quorate_core::{
-    database::{
-        Applied, ChangeKind,
-        attributes::{Attribute, AttributeKey, MAX_NAME_BYTES, MAX_TOTAL_BYTES, MAX_VALUE_BYTES},
-    },
-    types::Features,
+use quorate_core::database::{
+    Applied, ChangeKind,
+    attributes::{Attribute, AttributeKey, MAX_NAME_BYTES, MAX_TOTAL_BYTES, MAX_VALUE_BYTES},
 };
 use quorate_proto::{
     store::v1::{
@@ -18,14 +15,6 @@ use quorate_proto::{
 use crate::shared::{context::Caller, error::ApiError, request::node_name};
 
 pub(super) async fn list(caller: &Caller, name: String) -> Result<Vec<v1::Attribute>, ApiError> {
-    // A primary of an earlier release does not know the request, and has no attributes.
-    if !caller.is_feature_in_use(Features::ROLES) {
-        match caller.check_features(Features::ROLES).await {
-            Err(ApiError::TooOld { .. }) => return Ok(Vec::new()),
-            Err(error) => return Err(error),
-            Ok(_) => {}
-        }
-    }
     let public = |StoredAttribute { name, node, until_reboot, value, .. }| v1::Attribute {
         name,
         node_name: node,
@@ -47,7 +36,6 @@ pub(super) async fn set(caller: &Caller, request: SetAttributeRequest) -> Result
     if key.is_record() && !(request.delete && lacks_service(caller, &key).await?) {
         return Err(ApiError::bad_request("attribute.name", "only the cluster writes this record of a role"));
     }
-    caller.use_features(Features::ROLES).await?;
     let query = AttributeQuery { name: given.name, node: given.node_name };
     let known = read(caller, query.clone()).await?;
     let value = (!request.delete).then_some(given.value);

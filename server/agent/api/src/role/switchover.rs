@@ -24,10 +24,6 @@ pub(super) async fn switch_over(caller: &Caller, request: SwitchOverRequest) -> 
             caller.check_quorate_member(node_name(field, text)?.as_str()).await?;
         }
     }
-    // A primary of an earlier release does not know the request, and has no role.
-    if !caller.database().await?.rules.features.contains(quorate_core::types::Features::ROLES) {
-        return Err(ApiError::ServiceNotFound { name: service.role().to_string() });
-    }
     let plan = ask(caller, &service, &request, RecoveryRequest::PlanSwitchover).await?;
     let RecoveryResponse::Switchover(bytes) = plan else {
         return Err(ApiError::Internal("unexpected response to SwitchOver"));

@@ -20,8 +20,9 @@ impl Caller {
     /// Makes a change through the leader.
     ///
     /// # Errors
-    /// Those of [`Self::request_leader`].
+    /// Those of [`Self::require_features`].
     pub async fn change(&self, kind: ChangeKind) -> Result<Applied, ApiError> {
+        self.require_features(kind.needed_features()).await?;
         self.request_leader(Proposal::from(&Change { wall: wall(), kind })).await
     }
 

@@ -169,7 +169,9 @@ pub enum ApiError {
     #[error("{0}")]
     Access(#[from] AccessError),
     /// A member does not support what the call needs. Nothing was changed.
-    #[error("member '{name}' does not support {features}: upgrade it, or check its disabled_features")]
+    #[error(
+        "member '{name}' does not support {features}: upgrade it, or remove the feature from its disabled_features"
+    )]
     TooOld {
         /// The member.
         name: String,

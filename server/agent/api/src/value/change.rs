@@ -48,9 +48,8 @@ impl Caller {
             return Err(ApiError::bad_request("edits", problem));
         }
         self.check_cluster()?;
-        if write.change.needs_history() || !self.is_feature_in_use(Features::VALUE_HISTORY) {
-            Box::pin(self.start_value_history(write.change.needs_history())).await?;
-        }
+        self.require_features(if write.change.needs_history() { Features::VALUE_HISTORY } else { Features::default() })
+            .await?;
         let _memory = self.memory.admit_change(write.change.bytes()).await?;
         let age = age.saturating_add(started.elapsed());
         // A backup can have the effect of the first attempt, but lacks its response.

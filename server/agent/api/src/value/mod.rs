@@ -9,8 +9,7 @@ mod watch;
 
 use quorate_core::{
     access::Need,
-    types::Features,
-    values::{Edit, INTERNAL_PREFIX, LeaseTimes, PathRange, Query, ValuesChange},
+    values::{Edit, INTERNAL_PREFIX, LeaseTimes, Query, ValuesChange},
 };
 use quorate_proto::{
     store::v1::LeaseQuery,
@@ -59,15 +58,6 @@ impl Caller {
         Ok(is_latest(consistency))
     }
 
-    /// Checks a range for a read. A leader of an earlier release would ignore its bounds.
-    async fn range_to_read(&self, prefix: String, start: String, end: String) -> Result<PathRange, ApiError> {
-        let range = request::range(self, prefix, start, end)?;
-        if !range.start.is_empty() || !range.end.is_empty() {
-            self.check_features(Features::VALUE_HISTORY).await?;
-        }
-        Ok(range)
-    }
-
     async fn query_lease(
         &self,
         id: u64,
@@ -75,7 +65,6 @@ impl Caller {
     ) -> Result<(Option<ResponseHeader>, Option<v1::ValueLease>), ApiError> {
         let query = LeaseQuery { id: request::lease_id(id)?, renew };
         self.check_cluster()?;
-        self.check_features(Features::VALUE_HISTORY).await?;
         let (revision, times) = self.request_leader(query).await?;
         Ok((self.confirmed_header(revision), Some(message::lease(id, times.ok_or(ApiError::LeaseNotFound(id))?))))
     }
@@ -168,7 +157,7 @@ impl ValueService for Handlers {
         let caller = Caller::of(&request)?;
         let v1::CountValuesRequest { prefix, start_path, end_path, consistency, revision, .. } = request.into_inner();
         let query = Query {
-            range: caller.range_to_read(prefix.clone(), start_path, end_path).await?,
+            range: request::range(&caller, prefix.clone(), start_path, end_path)?,
             revision,
             ..Query::default()
         };
@@ -223,7 +212,7 @@ impl ValueService for Handlers {
     async fn list_values(&self, request: Request<v1::ListValuesRequest>) -> RpcResult<v1::ListValuesResponse> {
         let caller = Caller::of(&request)?;
         let request = request.into_inner();
-        let range = caller.range_to_read(request.prefix.clone(), request.start_path, request.end_path).await?;
+        let range = request::range(&caller, request.prefix.clone(), request.start_path, request.end_path)?;
         let (count, listing) =
             (page::size(request.page_size, DEFAULT_PAGE_SIZE)? as u32, PageTokens::of("values", &request.prefix));
         let token = listing.read_text(&request.page_token)?.unwrap_or_default();

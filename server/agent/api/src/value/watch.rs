@@ -70,7 +70,7 @@ impl ValueWatch {
             Some(_) => return Err(ApiError::BadCursor("is not a cursor of durable values")),
         };
         if with_previous {
-            caller.use_features(Features::VALUE_HISTORY).await?;
+            caller.require_features(Features::VALUE_HISTORY).await?;
         }
         let (feed, changes) = (Feed::new(prefix.clone(), path, at), ValueChangeReader::for_prefix(&prefix));
         // A revision does not name its cluster, so the reader gets a cursor at once.

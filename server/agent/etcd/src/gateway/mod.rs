@@ -92,7 +92,6 @@ impl Gateway {
         }
         match Caller::system(&self.context).read_keys::<()>(Kind::Status(true)).await {
             Ok(_) => self.context.etcd_status().incomplete.then(|| INCOMPLETE.into()),
-            Err(Failure::Api(error @ ApiError::TooOld { .. })) => Some(error.to_string()),
             Err(_) => Some(UNHEALTHY.into()),
         }
     }

@@ -186,7 +186,7 @@ impl<M: Machine> LocalValues<M> {
         if self.uses(Features::VALUE_HISTORY) {
             return Ok((is_of_caller && usage.requests >= MAX_REQUESTS).then_some(Outcome::Limit(Limit::Requests)));
         }
-        // Voters of release 0.3.0 would ignore all that follows in a log entry.
+        // A member of 0.4.0 has disabled the feature. Without it, the log ignores all that is checked here.
         if change.needs_history() {
             return Err(RequestError::NotDone(Obstacle::Busy));
         }

@@ -9,7 +9,7 @@ use alloc::{
 };
 use core::cmp::Reverse;
 
-use super::{DutySupport, MemberRecord, Primary};
+use super::{MemberRecord, Primary};
 use crate::{
     database::{
         catalog::{Catalog, Usage},
@@ -117,7 +117,7 @@ impl Primary {
     pub(super) fn required_duty(&self, service: &Service) -> Option<DutyKind> {
         if self.is_seat || !service.is_exclusive() {
             None
-        } else if service.failover == Failover::Manual && self.conditions.duties != DutySupport::None {
+        } else if service.failover == Failover::Manual && self.conditions.has_duties {
             Some(DutyKind::Manual)
         } else if self.catalog.requires_fencing(service) {
             Some(DutyKind::Fencing)
@@ -139,7 +139,7 @@ impl Primary {
     /// Computes the delays for ordered stops, and the changes of duties that follow from the reports.
     pub(super) fn update_duties(&mut self, ending: &Units) {
         let duties = &self.catalog.fencing.duties;
-        if self.conditions.duties == DutySupport::InUse {
+        if self.conditions.has_duties {
             for member in self.members.values_mut() {
                 let live = member.units.values().filter(|unit| unit.state.is_live());
                 let mut services: Vec<_> =
@@ -232,9 +232,7 @@ impl Primary {
             {
                 DutyKind::FailedStop
             }
-            None | Some(DutyKind::Timed) if unit.safety.is_stuck && self.conditions.duties != DutySupport::None => {
-                DutyKind::FailedStop
-            }
+            None | Some(DutyKind::Timed) if unit.safety.is_stuck && self.conditions.has_duties => DutyKind::FailedStop,
             None if recorded.is_some() || !delay.is_zero() => DutyKind::Timed,
             kind => kind?,
         };

@@ -25,18 +25,6 @@ pub const RETURN_TIME: Duration = Duration::from_secs(35);
 /// Maximum number of changes in one log entry.
 const MAX_CHANGES_PER_ENTRY: usize = 256;
 
-/// The ability of a cluster to record duties.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
-pub enum DutySupport {
-    /// Some node may lack the feature.
-    #[default]
-    None,
-    /// The feature can be enabled. That prevents a downgrade, so only manual failover or a failed stop enables it.
-    OnDemand,
-    /// The cluster uses the feature.
-    InUse,
-}
-
 /// Facts from the lower layers, renewed with each heartbeat.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Conditions {
@@ -44,8 +32,8 @@ pub struct Conditions {
     pub has_quorum: bool,
     /// The voters that are not members; none unless a new resource waits for all voters to check whether it runs.
     pub absent_voters: Option<BTreeSet<NodeName>>,
-    /// Whether duties can be recorded.
-    pub duties: DutySupport,
+    /// Whether the cluster records duties. A cluster of clusters does not.
+    pub has_duties: bool,
     /// Whether quorum ends when the leaving members are gone.
     pub quorum_ends: bool,
     /// The members that are to be fenced, as many as quorum can spare (F4).

@@ -5,10 +5,7 @@ use std::collections::BTreeSet;
 use quorate_core::{
     database::catalog::Edit,
     recovery::ForecastScenario,
-    types::{
-        Features,
-        service::{Count, Service},
-    },
+    types::service::{Count, Service},
 };
 use quorate_sim::{fault::Fault, host, world::World};
 
@@ -17,7 +14,6 @@ use crate::common::{S, assert_no_violation, drain, expect, run_services, with_qu
 /// Returns three hosts, of which host 0 runs a chain of three services.
 fn with_chain(seed: u64) -> World {
     let mut world = with_quorum(seed, 3);
-    assert!(world.use_features(Features::FENCING));
     let chain = (0..3).map(|number| world.script_service(number, number.checked_sub(1))).collect();
     run_services(&mut world, chain, 3);
     world
@@ -208,7 +204,6 @@ fn q5_switch_outage_keeps_services_and_quorum_returns_in_1_s() {
         let mut world = with_quorum(seed, hosts);
         let mut service = Service { grace: outage + S, ..world.script_service(0, None) };
         service.placement.preferred = vec![host::name(hosts - 1)];
-        assert!(world.use_features(Features::FENCING));
         run_services(&mut world, vec![service], 1);
         let before = world.instances();
         (0..hosts).for_each(|host| Fault::Split(vec![host]).apply(&mut world));
@@ -228,7 +223,6 @@ fn q5_switch_outage_keeps_services_and_quorum_returns_in_1_s() {
 fn s1_a_grace_of_minutes_outlasts_a_restart_of_the_other_agents() {
     let mut world = with_quorum(1, 3);
     let service = Service { grace: S * 120, ..world.script_service(0, None) };
-    assert!(world.use_features(Features::FENCING));
     run_services(&mut world, vec![service], 1);
     Fault::Split(vec![0]).apply(&mut world);
     (1..3).for_each(|host| world.power_off(host));

@@ -7,7 +7,7 @@ use quorate_core::{
     database::catalog::Edit,
     recovery::Directive,
     types::{
-        Duration, Features, ServiceName, Slot,
+        Duration, ServiceName, Slot,
         service::{Failover, Fencing, Restart, Service},
     },
 };
@@ -49,7 +49,6 @@ impl Fixture {
         (ticket.loss_timeout, ticket.start_timeout, ticket.stop_timeout) = (S * 2, S * 3600, S * 3600);
         let mut fixture = Self { hierarchy, ticket };
         for site in 0..2 {
-            assert!(fixture.hierarchy.sites[site].use_features(Features::FENCING));
             fixture.define(site, DB, b"");
         }
         fixture.hierarchy.run_for(S);
