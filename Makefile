@@ -114,7 +114,3 @@ release-tools: check-node-modules
 
 release-api: check-buf
 	$(BUF) build proto --exclude-source-info --output proto/released.binpb
-
-release-typescript-api: RECORD := $(abspath tests/released/api_typescript.txt)
-release-typescript-api: check-node-modules
-	cd $(TYPESCRIPT) && node tools/list_api.mjs | LC_ALL=C sort --unique --output=$(RECORD) - $(RECORD)

@@ -82,7 +82,6 @@ def record(tree: Path, programs: Path, version: versions.Version) -> None:
     run("tests/released/stored", programs, f"--record={version}", cwd=tree)
     run("tests/released/stored", programs, cwd=tree)
     say("Recording the interface")
-    make(tree, "release-typescript-api")
     interface: list[str | Path] = ["sdk-bindings/tools/with-cluster", programs, "tests/released/interface", programs]
     seen = f"--seen={tree.parent}/interface.json"
     for _ in range(INTERFACE_RUNS - 1):
@@ -94,8 +93,6 @@ def record(tree: Path, programs: Path, version: versions.Version) -> None:
 def start_next(tree: Path, planned: Plan, released: str) -> str:
     """Commits the start of the next version, and returns the hash."""
     (tree / "tests/upgrade/previous").write_text(f"{released}\n")
-    with (tree / "tests/released/commits").open("a") as commits:
-        commits.write(f"{released}\n")
     file = tree / history.FILE
     file.write_text(history.extended(file.read_text(), planned.version, NOW.date(), released))
     file = tree / changelog.FILE
