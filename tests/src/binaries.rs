@@ -78,7 +78,7 @@ fn build() -> Result<PathBuf, String> {
     let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     if profile == "debug" {
         // These two tests depend on the programs. Cargo builds them with the features and the profile of all other tests.
-        command.args(["test", "--quiet", "--no-run", "--test", "process", "--test", "cli"]);
+        command.args(["test", "--quiet", "--no-run", "--test", "agent", "--test", "cli"]);
     } else {
         command.args(["build", "--quiet", "-p", "quorate-agent", "-p", "quorate-cli", "--bins", "--profile", profile]);
     }
@@ -95,10 +95,9 @@ fn build() -> Result<PathBuf, String> {
     Err(format!("quorated and quorate cannot be built:\n{}", String::from_utf8_lossy(&output.stderr)))
 }
 
-/// The folder of the profile this test was built with: the test itself is in `deps` below it.
+/// The folder of the profile this test was built with. Cargo keeps its lock there.
 fn profile_folder() -> PathBuf {
     let test = env::current_exe().expect("the test has a path");
-    let deps = test.parent().expect("the test is in a folder");
-    let folder = if deps.ends_with("deps") { deps.parent() } else { Some(deps) };
+    let folder = test.ancestors().find(|folder| folder.join(".cargo-lock").exists());
     folder.expect("the test is in the target folder").to_owned()
 }

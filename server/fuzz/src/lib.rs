@@ -1,5 +1,5 @@
 //! Fuzzing entry points: one function for each kind of external input. Each accepts arbitrary bytes, and panics when a
-//! rule is broken. The fuzz targets and `server/agent/tests/fuzz.rs` call the same functions.
+//! rule is broken. The fuzz targets and `server/agent/tests/agent/fuzz.rs` call the same functions.
 
 mod config;
 mod handshake;

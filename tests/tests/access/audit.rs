@@ -3,7 +3,7 @@
 use quorate::{EventWatchOptions, v1};
 use quorate_tests::{Cli, wait_until, web::http};
 
-use crate::support::*;
+use crate::access::support::*;
 
 /// Tests whose caller is `os:root`.
 mod as_root {

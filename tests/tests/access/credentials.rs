@@ -11,7 +11,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::support::*;
+use crate::access::support::*;
 
 fn key_id(secret: &str) -> &str {
     secret.split('.').nth(1).unwrap()

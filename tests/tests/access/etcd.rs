@@ -9,7 +9,7 @@ use quorate_tests::{
 };
 use tonic::Status;
 
-use crate::support::*;
+use crate::access::support::*;
 
 #[track_caller]
 fn assert_error<T: std::fmt::Debug>(result: Result<T, Status>, text: &str) {

@@ -5,7 +5,7 @@ use std::{process::Command, time::Duration};
 use quorate::{Client, Error, NameWatchOptions, Reason, TlsOptions};
 use quorate_tests::{Plan, tls::Certificates, wait_until};
 
-use crate::support::*;
+use crate::access::support::*;
 
 /// Checks the account of a client, and that it may read but not write.
 async fn assert_reader(client: Client) {

@@ -3,7 +3,7 @@
 use quorate::{Attempt, Client, Error, Reason::LimitReached, Safety, SessionOptions, v1};
 use quorate_tests::{Cli, wait_until};
 
-use crate::support::*;
+use crate::access::support::*;
 
 async fn watch(client: &Client) -> Result<tonic::Streaming<v1::WatchNamesResponse>, Error> {
     client

@@ -9,7 +9,7 @@ use quorate::{
 };
 use quorate_tests::{Cli, Plan, wait_until, web::grpc_web};
 
-use crate::support::*;
+use crate::access::support::*;
 
 #[tokio::test]
 async fn a1_a_caller_without_rights_is_refused_by_every_method() {

@@ -9,7 +9,7 @@ use quorate::{
 };
 use quorate_tests::{MAX_WAIT, Plan, services::ServiceFixture, wait_for, wait_until, web::grpc_web};
 
-use crate::support::*;
+use crate::access::support::*;
 
 fn service(fixture: &ServiceFixture, name: &str, user: &str, group: &str) -> v1::Service {
     let mut service =

@@ -7,7 +7,7 @@ use quorate_tests::{
     wait_until,
 };
 
-use crate::support::*;
+use crate::access::support::*;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn call_must_pass_rules_of_both_levels() {

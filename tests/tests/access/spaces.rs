@@ -13,7 +13,7 @@ use quorate::{
 };
 use quorate_tests::{Plan, services::millis, wait_until, web::grpc_web};
 
-use crate::support::*;
+use crate::access::support::*;
 
 /// Opens a session, and creates a name, a lock, a barrier and values under `prefix`.
 async fn populate(client: &Client, prefix: &str) -> quorate::Session {

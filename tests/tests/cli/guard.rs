@@ -5,7 +5,7 @@ use std::fs;
 use quorate_tests::{Cli, wait_until};
 use tokio::process::Child;
 
-use crate::support::{is_running, send_signal, single_node};
+use crate::cli::support::{is_running, send_signal, single_node};
 
 /// `quorate`, and the ids of the processes below it.
 struct Holder {

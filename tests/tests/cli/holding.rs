@@ -10,7 +10,7 @@ use std::{
 use quorate_tests::{Agent, Cli, Plan, agent_program, wait_until};
 use serde_json::Value;
 
-use crate::support::{is_running, send_signal, spawn, three_nodes};
+use crate::cli::support::{is_running, send_signal, spawn, three_nodes};
 
 async fn holders(cli: &Cli, lock: &str) -> Vec<Value> {
     cli.json(&["lock", lock, "--show"]).await["holders"].as_array().unwrap().clone()

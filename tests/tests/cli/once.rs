@@ -11,7 +11,7 @@ use tokio::{
     sync::Notify,
 };
 
-use crate::support::{single_node, spawn};
+use crate::cli::support::{single_node, spawn};
 
 /// A job whose period does not end during a test.
 fn job(script: &str) -> [&str; 11] {

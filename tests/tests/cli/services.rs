@@ -5,7 +5,7 @@ use std::fs;
 use quorate_tests::{Cli, services::LONG_TIMEOUTS};
 use serde_json::Value;
 
-use crate::support::three_nodes;
+use crate::cli::support::three_nodes;
 
 /// How long recovery may take on a busy machine.
 const WAIT: &str = "--wait=60s";

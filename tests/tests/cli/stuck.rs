@@ -3,7 +3,7 @@
 use quorate_tests::wait_until;
 use serde_json::Value;
 
-use crate::support::three_nodes;
+use crate::cli::support::three_nodes;
 
 #[tokio::test]
 async fn an_operator_frees_a_lock_whose_program_is_stuck() {

@@ -4,7 +4,7 @@ use std::{fs, process::Command};
 
 use quorate_tests::{Plan, agent_program, wait_until};
 
-use crate::support::single_node;
+use crate::cli::support::single_node;
 
 fn split_args(line: &str) -> Vec<&str> {
     line.split(' ').collect()

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use tokio_stream::StreamExt;
 use tonic::{Code, Request, Status, Streaming};
 
-use crate::grants::reason;
+use crate::coordination::grants::reason;
 
 /// Opens a stream that sends these requests and stays open.
 async fn open(

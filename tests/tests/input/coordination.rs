@@ -1,7 +1,7 @@
 //! Tests with invalid or excessive requests for sessions, names, locks and barriers: each is refused with its reason,
 //! and other clients are unharmed (L1).
 //!
-//! `QUORATE_TEST_FLOOD=100000 cargo test --workspace --test input coordination::` makes a client request that many
+//! `QUORATE_TEST_FLOOD=100000 cargo test --workspace --test system input::coordination::` makes a client request that many
 //! sessions. The client's limit is a tenth of the number.
 
 use std::time::{Duration, Instant};

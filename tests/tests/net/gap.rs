@@ -5,9 +5,9 @@
 //! response may be delayed between two epochs, but must not deny quorum.
 //!
 //! ```sh
-//! cargo test --workspace --test net gap::q4_three -- --nocapture
-//! QUORATE_TEST_FAULT=freeze cargo test --workspace --test net gap::q4_three -- --nocapture
-//! QUORATE_TEST_SECONDS=600 cargo test --workspace --test net gap:: -- --include-ignored --nocapture --test-threads 1
+//! cargo test --workspace --test system net::gap::q4_three -- --nocapture
+//! QUORATE_TEST_FAULT=freeze cargo test --workspace --test system net::gap::q4_three -- --nocapture
+//! QUORATE_TEST_SECONDS=600 cargo test --workspace --test system net::gap:: -- --include-ignored --nocapture --test-threads 1
 //! ```
 //!
 //! The last command continues with random faults, polls a millisecond after each response, and leaves all timers on

@@ -8,7 +8,7 @@ use quorate_tests::{
     wait_until,
 };
 
-use crate::support::{THREE_SITES, TICKET, cli, open_shop};
+use crate::sites::support::{THREE_SITES, TICKET, cli, open_shop};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn h3_token_of_a_service_rises_across_sites() {

@@ -9,7 +9,7 @@ use quorate_tests::{
     wait_until,
 };
 
-use crate::support::{THREE_SITES, TICKET, cli};
+use crate::sites::support::{THREE_SITES, TICKET, cli};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn h10_ticket_waits_for_the_process_of_a_removed_service() {

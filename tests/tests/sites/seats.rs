@@ -10,7 +10,7 @@ use quorate_tests::{
     wait_until,
 };
 
-use crate::support::{THREE_SITES, TICKET, cli, force_new_cluster, wait_for_copy};
+use crate::sites::support::{THREE_SITES, TICKET, cli, force_new_cluster, wait_for_copy};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn h3_former_voter_steps_down_on_meeting_its_successor() {

@@ -9,7 +9,7 @@ use quorate_tests::{
     wait_until,
 };
 
-use crate::support::{THREE_SITES, TICKET, cli, open_shop};
+use crate::sites::support::{THREE_SITES, TICKET, cli, open_shop};
 
 /// Runs the first command that a text suggests after this label, as it is printed.
 async fn follow_hint(cli: &Cli, text: &str, label: &str, extra_args: &[&str]) {

@@ -5,7 +5,7 @@ use quorate_tests::{
     ticket_service::TicketService,
 };
 
-use crate::support::THREE_SITES;
+use crate::sites::support::THREE_SITES;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_ticket_needs_its_copy_and_is_explained_moved_held_and_freed() {

@@ -21,7 +21,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tonic::{Code, transport::Endpoint};
 
-use crate::support::{
+use crate::tls::support::{
     HOUR, admit, authority_key, invite, join, start_first_node, start_three_voters, wait_for_expiry,
     wait_for_generation, wait_for_key_holders,
 };

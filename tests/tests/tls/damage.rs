@@ -4,7 +4,7 @@ use std::fs;
 
 use quorate_tests::seeded;
 
-use crate::support::{admit, start_three_voters, wait_for_key_holders};
+use crate::tls::support::{admit, start_three_voters, wait_for_key_holders};
 
 #[tokio::test]
 async fn d2_damaged_credentials_are_reported_and_replaced() {

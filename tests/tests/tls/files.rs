@@ -15,7 +15,7 @@ use quorate_tests::{
 };
 use quorate_tls::{Pair, Subject};
 
-use crate::support::{OWN_AUTHORITY, admit, start_first_node};
+use crate::tls::support::{OWN_AUTHORITY, admit, start_first_node};
 
 /// In the released format of access rules, `shows` lists the credentials that identify an account, `may` its rights.
 const ACCOUNTS: &str = "accounts.monitor.may = ['see']\naccounts.app = { shows = ['dns:app'], may = ['see'] }";

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_tests::{Cluster, Plan, Probe, Spec, services::LONG_TIMEOUTS, tls::Certificates};
 
-use crate::support::{OWN_AUTHORITY, wait_for_expiry};
+use crate::tls::support::{OWN_AUTHORITY, wait_for_expiry};
 
 /// Restarts each agent in each mode. The other two must keep quorum meanwhile.
 async fn migrate(modes: &[&str], configure: impl Fn(&mut Spec)) -> Cluster {

@@ -5,7 +5,7 @@ use std::fs;
 use quorate::v1;
 use quorate_tests::{agent_program, services::ServiceFixture, wait_until};
 
-use crate::support::*;
+use crate::upgrade::support::*;
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
 

@@ -3,7 +3,7 @@
 use quorate::{Reason, v1};
 use quorate_tests::{Cluster, agent_program, sites::Sites, wait_until};
 
-use crate::support::*;
+use crate::upgrade::support::*;
 
 const DISABLE_ALL: &str = "--disable-feature=access-rules,tickets,value-history,daemon-options,fencing,roles,etcd-keys";
 

@@ -9,7 +9,7 @@ use quorate_tests::{
     tls::Certificates,
 };
 
-use crate::{load::Load, support::*};
+use crate::upgrade::{load::Load, support::*};
 
 const NODES: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];
 

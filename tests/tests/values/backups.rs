@@ -3,7 +3,7 @@
 use quorate::{Client, ClientOptions, Reason, v1};
 use quorate_tests::{Plan, services::LONG_TIMEOUTS, wait_until};
 
-use crate::support::*;
+use crate::values::support::*;
 
 #[tokio::test]
 async fn d3_truncated_backup_is_refused_and_empty_backup_clears_values() {

@@ -13,7 +13,7 @@ use quorate::{
 };
 use quorate_tests::{MAX_WAIT, wait_for, wait_until};
 
-use crate::support::{MIB, plan};
+use crate::values::support::{MIB, plan};
 
 const ALL: [&str; 3] = ["n1", "n2", "n3"];
 

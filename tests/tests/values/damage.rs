@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, fs, os::unix::fs::FileExt, path::Path};
 use quorate::v1;
 use quorate_tests::{Cluster, MAX_WAIT, seeded, wait_for, wait_until};
 
-use crate::support::*;
+use crate::values::support::*;
 
 const FILES: [&str; 5] = ["values.redb", "database.redb", "database.journal", "database.watermark", "identity.quorate"];
 

@@ -20,7 +20,7 @@ use quorate_tests::{
 use tonic::{Code, Status};
 use tower::ServiceExt;
 
-use crate::support::*;
+use crate::values::support::*;
 
 pub async fn start(size: usize) -> (Cluster, Etcd) {
     let cluster = with_listeners(plan(size)).start_with_quorum().await;

@@ -5,7 +5,7 @@ use quorate_proto::etcd::etcdserverpb as pb;
 use quorate_tests::{MAX_WAIT, wait_for, web::http};
 use tonic::Code;
 
-use crate::{etcd::start, support::*};
+use crate::values::{etcd::start, support::*};
 
 #[tokio::test]
 async fn copy_keeps_revisions_and_leases_and_replaces_only_when_asked() {

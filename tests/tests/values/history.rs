@@ -3,7 +3,7 @@
 use quorate::v1::{self, watch_values_response::Message};
 use quorate_tests::{Plan, services::LONG_TIMEOUTS};
 
-use crate::support::*;
+use crate::values::support::*;
 
 fn watch(prefix: &str) -> v1::WatchValuesRequest {
     v1::WatchValuesRequest { prefix: prefix.into(), ..<_>::default() }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use quorate::v1;
 use quorate_tests::wait_until;
 
-use crate::support::*;
+use crate::values::support::*;
 
 #[tokio::test]
 async fn d6_leases_survive_a_restart_and_a_restore_and_never_end_early() {

@@ -3,7 +3,7 @@
 use quorate::{SessionOptions, v1};
 use quorate_tests::MAX_WAIT;
 
-use crate::support::*;
+use crate::values::support::*;
 
 #[tokio::test]
 async fn c2_retry_after_lock_release_gets_first_response() {

@@ -5,7 +5,7 @@ use std::{fs, os::unix::fs::MetadataExt};
 use quorate::v1;
 use quorate_tests::{Agent, MAX_WAIT, wait_for, wait_until};
 
-use crate::support::*;
+use crate::values::support::*;
 
 fn disk_mib(agent: &Agent) -> u64 {
     let files = fs::read_dir(&agent.spec().data).unwrap().filter_map(|file| file.ok()?.metadata().ok());

@@ -1,0 +1,12 @@
+//! System tests of access control, with real agents.
+
+mod audit;
+mod credentials;
+mod etcd;
+mod identities;
+mod limits;
+mod modes;
+mod services;
+mod sites;
+mod spaces;
+mod support;

@@ -1,0 +1,9 @@
+//! System tests of quorum and the cluster database, with real agents.
+
+mod database;
+mod departures;
+mod disk;
+mod operations;
+mod responses;
+mod slow_disks;
+mod voters;
