@@ -46,10 +46,6 @@ class Forked(QuorateError):
     """A child process used an object that belongs to its parent. Nothing was sent. Make a new object in the child."""
 
 
-class AgentTooOld(QuorateError):
-    """An agent before 0.4.0 carried out the call, but ignored an argument. The text names the effect. Upgrade the agent."""
-
-
 class CacheClosed(QuorateError):
     """The cache was closed before or during the wait."""
 

@@ -1,4 +1,4 @@
-"""Watches and caches whose streams break, and agents that ignore newer fields."""
+"""Watches and caches whose streams break, and the requests for values."""
 
 import threading
 
@@ -12,7 +12,7 @@ from ..cluster.aio_tools import ahead, beside, run, until
 from .agent import CUT, Scripted
 
 
-def snapshot(paths: str, cursor: str = "", *, first: bool = False) -> v1.WatchValuesResponse:
+def snapshot(paths: str, cursor: str = "", *, first: bool = True) -> v1.WatchValuesResponse:
     page = v1.ValueSnapshot(values=[v1.Value(path=path) for path in paths.split()], more=not cursor, first=first)
     return v1.WatchValuesResponse(header=v1.ResponseHeader(revision=int(cursor or 0)), cursor=cursor, snapshot=page)
 
@@ -47,16 +47,10 @@ async def broken_transaction_arrives_once(_: list[str]) -> None:
 
 
 async def broken_snapshot_is_discarded(_: list[str]) -> None:
-    with Scripted(snapshot("x"), CUT, snapshot("a"), snapshot("b", "1")) as agent:
-        agent.send(snapshot("y"), snapshot("c", "2", first=True))
+    with Scripted(snapshot("x"), CUT, snapshot("a"), snapshot("b", "1", first=False)) as agent:
+        agent.send(snapshot("y"), snapshot("c", "2"))
         async with Client([agent.endpoint]) as client:
             assert await read(client.values.watch(), "2") == ["!a@", "b@1", "!c@2"]
-
-
-async def exact_watch_drops_other_paths(_: list[str]) -> None:
-    with Scripted(snapshot("a ab", "1"), put("ac"), put("a"), put("ab", "2")) as agent:
-        async with Client([agent.endpoint]) as client:
-            assert await read(client.values.watch("a", exact=True), "2") == ["!a@1", "a@1", "@2"]
 
 
 async def cache_applies_whole_changes_and_reports_staleness(_: list[str]) -> None:
@@ -71,7 +65,7 @@ async def cache_applies_whole_changes_and_reports_staleness(_: list[str]) -> Non
             agent.send(put("b"), put("c", "2", stale=True))
             assert await cache.wait_changed(1)
             assert state(cache) == ("a b c", 2, True)
-            agent.send(snapshot("d"), snapshot("e", "3"))
+            agent.send(snapshot("d"), snapshot("e", "3", first=False))
             assert await cache.wait_changed(2)
             assert state(cache) == ("d e", 3, False)
             waiting = beside(cache.wait_changed)
@@ -108,20 +102,9 @@ async def half_a_snapshot_opens_no_cache(_: list[str]) -> None:
             assert "quorate cache" not in [thread.name for thread in threading.enumerate()]
 
 
-async def old_agent_gives_no_wrong_result(_: list[str]) -> None:
-    header = v1.ResponseHeader(revision=9)
-    page = v1.ListValuesResponse(header=header, values=[v1.Value(path=path) for path in "abcd"])
-    with Scripted(v1.GetValueResponse(header=header), page, page, v1.PutValueResponse(), v1.PutValueResponse()) as agent:
+async def deletion_refuses_empty_prefix_or_bound(_: list[str]) -> None:
+    with Scripted() as agent:
         async with Client([agent.endpoint]) as client:
-            with pytest.raises(errors.AgentTooOld):
-                await client.values.get("a", revision=3)
-            with pytest.raises(errors.AgentTooOld):
-                await client.values.list(revision=3).__anext__()
-            assert [value.path async for value in client.values.list(start="b", end="d")] == ["b", "c"]
-            with pytest.raises(errors.AgentTooOld, match="stored without expiry"):
-                await client.values.put("a", b"", ttl=1)
-            with pytest.raises(errors.AgentTooOld):
-                await client.values.put("a", b"", lease=1)
             with pytest.raises(errors.OptionsError):
                 await client.values.delete_prefix("")
             with pytest.raises(errors.OptionsError, match="is empty"):
@@ -145,12 +128,11 @@ async def first_in_period_sends_period_and_age(_: list[str]) -> None:
     [
         broken_transaction_arrives_once,
         broken_snapshot_is_discarded,
-        exact_watch_drops_other_paths,
         cache_applies_whole_changes_and_reports_staleness,
         final_error_ends_cache,
         closed_client_ends_cache,
         half_a_snapshot_opens_no_cache,
-        old_agent_gives_no_wrong_result,
+        deletion_refuses_empty_prefix_or_bound,
         first_in_period_sends_period_and_age,
     ],
     ids=lambda s: s.__name__,

@@ -12,7 +12,7 @@ from quorate._core.checks import a_number, a_text, some_bytes
 from quorate._core.messages import age_in_period, duration, edits, request_id, some_conditions, value_conditions
 from quorate._core.span import Span
 from quorate._core.table import ValueTable
-from quorate.errors import AgentTooOld, OptionsError, ValueChanged
+from quorate.errors import OptionsError, ValueChanged
 
 
 class Values(Service):
@@ -38,13 +38,11 @@ class Values(Service):
 
         Raises:
             RevisionCompacted: The history no longer has the revision.
-            AgentTooOld: The agent cannot read at a revision.
         """
         request = v1.GetValueRequest(
             path=a_text("path", path), consistency=consistency(latest), revision=a_number("revision", revision)
         )
         answer = await self._pool.ask(lambda stubs, timeout: stubs.values.GetValue(request, timeout=timeout))
-        _check_revision(answer.header, revision)
         return answer.value if answer.HasField("value") else None
 
     async def put(
@@ -75,7 +73,6 @@ class Values(Service):
             NameNotHeld: The lock or election is not held with the token of the condition.
             LimitReached: There are too many values.
             LeaseNotFound: The lease has ended.
-            AgentTooOld: The value was stored without expiry.
         """
         request = v1.PutValueRequest(
             path=a_text("path", path),
@@ -86,10 +83,6 @@ class Values(Service):
             lease_id=a_number("lease", lease),
         )
         answer = await self._pool.ask(lambda stubs, timeout: stubs.values.PutValue(request, timeout=timeout))
-        if (lease or ttl is not None) and not answer.lease_id:
-            raise AgentTooOld(
-                f"the value {path!r} was stored without expiry: agent {answer.header.node_name} has no leases"
-            )
         return answer.modified_revision
 
     async def delete(
@@ -188,7 +181,7 @@ class Values(Service):
     ) -> AsyncIterator[v1.Value]:
         """The values of all paths with a given prefix, sorted by path. Each page is fetched when it is needed.
 
-        All pages show the revision of the first one, except with agents before 0.4.0.
+        All pages show the revision of the first one.
 
         Args:
             prefix: The prefix; all values without it.
@@ -200,7 +193,6 @@ class Values(Service):
 
         Raises:
             RevisionCompacted: The history no longer has the revision of the listing. Start again.
-            AgentTooOld: The agent cannot read at a revision.
         """
         start, end = a_text("start", start), a_text("end", end)
 
@@ -218,13 +210,8 @@ class Values(Service):
             return self._pool.ask(lambda stubs, timeout: stubs.values.ListValues(request, timeout=timeout))
 
         async for page in self._pages(ask):
-            _check_revision(page.header, revision)
             for value in page.values:
-                # Agents before 0.4.0 ignore the range.
-                if end and value.path >= end:
-                    return
-                if value.path >= start:
-                    yield value
+                yield value
 
     async def count(
         self, prefix: str = "", *, latest: bool = True, revision: int = 0, start: str = "", end: str = ""
@@ -242,7 +229,6 @@ class Values(Service):
             revision=a_number("revision", revision),
         )
         answer = await self._pool.ask(lambda stubs, timeout: stubs.values.CountValues(request, timeout=timeout))
-        _check_revision(answer.header, revision)
         return answer.count
 
     def watch(
@@ -265,7 +251,6 @@ class Values(Service):
             with_previous: Sends the ``previous`` value with each change.
             after_revision: Without ``cursor``: starts with the changes after this revision, instead of a snapshot. The
                 watch raises :class:`~quorate.errors.RevisionCompacted` if the history no longer has them.
-                Agents before 0.4.0 send a snapshot.
         """
         prefix = a_text("prefix", prefix)
         revision = a_number("after_revision", after_revision)
@@ -280,8 +265,7 @@ class Values(Service):
             )
             return stubs.values.WatchValues(request)
 
-        batcher = Batcher(prefix if exact else None)
-        return Watch(self._pool, start, cursor=cursor, give_up_after=give_up_after, batcher=batcher)
+        return Watch(self._pool, start, cursor=cursor, give_up_after=give_up_after, batcher=Batcher())
 
     async def cache(self, prefix: str = "", *, timeout: Span | None = None) -> Cache[v1.Value]:
         """Returns a local copy of the values of all paths with a given prefix, which keeps itself current.
@@ -337,8 +321,7 @@ class Values(Service):
         value, so that another caller can do the job.
 
         Periods count from 1970 in UTC, so a late run does not cancel the next one. To allow for clock differences, a period
-        begins a tenth early (30 s at most), and two runs are a tenth of a period apart (1 min at most). Clusters before
-        0.4.0 count the period from the last run instead.
+        begins a tenth early (30 s at most), and two runs are a tenth of a period apart (1 min at most).
 
         Args:
             path: The path of the value that marks the period.
@@ -355,8 +338,3 @@ class Values(Service):
         except ValueChanged:
             return False
         return True
-
-
-def _check_revision(header: v1.ResponseHeader, revision: int) -> None:
-    if revision and header.revision != revision:
-        raise AgentTooOld(f"agent {header.node_name} has no history: it read revision {header.revision}, not {revision}")

@@ -100,7 +100,7 @@ class Failure:
     @property
     def is_uncertain(self) -> bool:
         """Whether an agent may have carried out the request."""
-        # An old agent has no reason for a method that it does not know.
+        # UNIMPLEMENTED has no reason, but the method has not run.
         is_unanswered = self.was_sent and self.answer.code is not grpc.StatusCode.UNIMPLEMENTED
         return is_unanswered or self.answer.reason in UNCERTAIN
 

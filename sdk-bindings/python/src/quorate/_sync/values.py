@@ -13,7 +13,7 @@ from quorate._sync.cache import Cache, open_cache
 from quorate._sync.pool import Stubs
 from quorate._sync.service import PAGE, Service, consistency
 from quorate._sync.watch import Watch
-from quorate.errors import AgentTooOld, OptionsError, ValueChanged
+from quorate.errors import OptionsError, ValueChanged
 
 
 class Values(Service):
@@ -39,13 +39,11 @@ class Values(Service):
 
         Raises:
             RevisionCompacted: The history no longer has the revision.
-            AgentTooOld: The agent cannot read at a revision.
         """
         request = v1.GetValueRequest(
             path=a_text("path", path), consistency=consistency(latest), revision=a_number("revision", revision)
         )
         answer = self._pool.ask(lambda stubs, timeout: stubs.values.GetValue(request, timeout=timeout))
-        _check_revision(answer.header, revision)
         return answer.value if answer.HasField("value") else None
 
     def put(
@@ -76,7 +74,6 @@ class Values(Service):
             NameNotHeld: The lock or election is not held with the token of the condition.
             LimitReached: There are too many values.
             LeaseNotFound: The lease has ended.
-            AgentTooOld: The value was stored without expiry.
         """
         request = v1.PutValueRequest(
             path=a_text("path", path),
@@ -87,10 +84,6 @@ class Values(Service):
             lease_id=a_number("lease", lease),
         )
         answer = self._pool.ask(lambda stubs, timeout: stubs.values.PutValue(request, timeout=timeout))
-        if (lease or ttl is not None) and not answer.lease_id:
-            raise AgentTooOld(
-                f"the value {path!r} was stored without expiry: agent {answer.header.node_name} has no leases"
-            )
         return answer.modified_revision
 
     def delete(
@@ -189,7 +182,7 @@ class Values(Service):
     ) -> Iterator[v1.Value]:
         """The values of all paths with a given prefix, sorted by path. Each page is fetched when it is needed.
 
-        All pages show the revision of the first one, except with agents before 0.4.0.
+        All pages show the revision of the first one.
 
         Args:
             prefix: The prefix; all values without it.
@@ -201,7 +194,6 @@ class Values(Service):
 
         Raises:
             RevisionCompacted: The history no longer has the revision of the listing. Start again.
-            AgentTooOld: The agent cannot read at a revision.
         """
         start, end = a_text("start", start), a_text("end", end)
 
@@ -219,13 +211,8 @@ class Values(Service):
             return self._pool.ask(lambda stubs, timeout: stubs.values.ListValues(request, timeout=timeout))
 
         for page in self._pages(ask):
-            _check_revision(page.header, revision)
             for value in page.values:
-                # Agents before 0.4.0 ignore the range.
-                if end and value.path >= end:
-                    return
-                if value.path >= start:
-                    yield value
+                yield value
 
     def count(self, prefix: str = "", *, latest: bool = True, revision: int = 0, start: str = "", end: str = "") -> int:
         """Returns the number of values that :meth:`list` has with the same arguments.
@@ -241,7 +228,6 @@ class Values(Service):
             revision=a_number("revision", revision),
         )
         answer = self._pool.ask(lambda stubs, timeout: stubs.values.CountValues(request, timeout=timeout))
-        _check_revision(answer.header, revision)
         return answer.count
 
     def watch(
@@ -264,7 +250,6 @@ class Values(Service):
             with_previous: Sends the ``previous`` value with each change.
             after_revision: Without ``cursor``: starts with the changes after this revision, instead of a snapshot. The
                 watch raises :class:`~quorate.errors.RevisionCompacted` if the history no longer has them.
-                Agents before 0.4.0 send a snapshot.
         """
         prefix = a_text("prefix", prefix)
         revision = a_number("after_revision", after_revision)
@@ -279,8 +264,7 @@ class Values(Service):
             )
             return stubs.values.WatchValues(request)
 
-        batcher = Batcher(prefix if exact else None)
-        return Watch(self._pool, start, cursor=cursor, give_up_after=give_up_after, batcher=batcher)
+        return Watch(self._pool, start, cursor=cursor, give_up_after=give_up_after, batcher=Batcher())
 
     def cache(self, prefix: str = "", *, timeout: Span | None = None) -> Cache[v1.Value]:
         """Returns a local copy of the values of all paths with a given prefix, which keeps itself current.
@@ -336,8 +320,7 @@ class Values(Service):
         value, so that another caller can do the job.
 
         Periods count from 1970 in UTC, so a late run does not cancel the next one. To allow for clock differences, a period
-        begins a tenth early (30 s at most), and two runs are a tenth of a period apart (1 min at most). Clusters before
-        0.4.0 count the period from the last run instead.
+        begins a tenth early (30 s at most), and two runs are a tenth of a period apart (1 min at most).
 
         Args:
             path: The path of the value that marks the period.
@@ -354,8 +337,3 @@ class Values(Service):
         except ValueChanged:
             return False
         return True
-
-
-def _check_revision(header: v1.ResponseHeader, revision: int) -> None:
-    if revision and header.revision != revision:
-        raise AgentTooOld(f"agent {header.node_name} has no history: it read revision {header.revision}, not {revision}")
