@@ -52,9 +52,6 @@ export class OptionsError extends QuorateError {}
 /** Browsers do not support this call. Nothing was sent. */
 export class NotSupported extends QuorateError {}
 
-/** An agent before 0.4.0 carried out the call, but ignored an option. The text names the effect. Upgrade the agent. */
-export class AgentTooOld extends QuorateError {}
-
 /** The cache was closed before or during the wait. */
 export class CacheClosed extends QuorateError {}
 

@@ -114,7 +114,7 @@ export class Failure {
 
   /** Whether an agent may have carried out the request. */
   get isUncertain(): boolean {
-    // An old agent has no reason for a method that it does not know.
+    // UNIMPLEMENTED has no reason, but the method has not run.
     const isUnanswered = this.wasSent && this.answer.code !== Code.Unimplemented;
     return isUnanswered || UNCERTAIN.has(this.answer.reason ?? "");
   }

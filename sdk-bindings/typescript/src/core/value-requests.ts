@@ -61,8 +61,8 @@ export interface ValueChanges {
 /** Options for reading values. */
 export interface ValueReadOptions extends Freshness {
   /**
-   * Reads at this revision. The call fails with {@link RevisionCompacted} if the history no longer has it, and with
-   * {@link AgentTooOld} if the agent has no history. Default: the current revision.
+   * Reads at this revision. The call fails with {@link RevisionCompacted} if the history no longer has it.
+   * Default: the current revision.
    */
   readonly revision?: bigint | undefined;
 }
@@ -97,7 +97,7 @@ export interface ValueWatchOptions extends CursorOptions {
   readonly withPrevious?: boolean | undefined;
   /**
    * Without `cursor`: starts with the changes after this revision, instead of a snapshot. The watch fails with
-   * {@link RevisionCompacted} if the history no longer has them. Agents before 0.4.0 send a snapshot.
+   * {@link RevisionCompacted} if the history no longer has them.
    */
   readonly afterRevision?: bigint | undefined;
 }
@@ -112,13 +112,6 @@ export function range(prefix: string, options: PathRange) {
   object("options", options);
   const { start = "", end = "" } = options;
   return { prefix: text("prefix", prefix), startPath: text("start", start), endPath: text("end", end) };
-}
-
-/** Whether a path sorts before another by its UTF-8 bytes. The operator `<` compares UTF-16. */
-export function isBefore(a: string, b: string): boolean {
-  let index = 0;
-  while (index < a.length && a[index] === b[index]) index += 1;
-  return (a.codePointAt(index) ?? -1) < (b.codePointAt(index) ?? -1);
 }
 
 /** Makes the conditions for a change of one value. */

@@ -6,10 +6,10 @@
 
 import { create } from "@bufbuild/protobuf";
 import * as v1 from "../v1.js";
-import { CursorBatcher, narrow } from "./batch.js";
+import { CursorBatcher } from "./batch.js";
 import { Cache, type CacheOptions } from "./cache.js";
 import { milliseconds, revision, text } from "./checks.js";
-import { AgentTooOld, OptionsError, ValueChanged } from "./errors.js";
+import { OptionsError, ValueChanged } from "./errors.js";
 import { bytes, duration, requestId, type Value } from "./messages.js";
 import { pages, Service } from "./services.js";
 import { ValueTable } from "./table.js";
@@ -18,7 +18,6 @@ import {
   condition,
   type DeletePrefixOptions,
   edits,
-  isBefore,
   ownConditions,
   type PathRange,
   type PutOptions,
@@ -47,7 +46,6 @@ export class Values extends Service {
   async get(path: string, { latest, revision }: ValueReadOptions = {}): Promise<v1.Value | undefined> {
     const request = { path: text("path", path), ...readAt({ latest, revision }) };
     const answer = await this.pool.ask((stubs, how) => stubs.values.getValue(request, how));
-    checkRevision(answer.header, request.revision);
     return answer.value;
   }
 
@@ -58,7 +56,6 @@ export class Values extends Service {
    * @throws ValueChanged - A condition on a value does not hold.
    * @throws NameNotHeld - The lock, election or name is not held with the token of the condition.
    * @throws LeaseNotFound - The lease has ended.
-   * @throws AgentTooOld - The value was stored without expiry.
    */
   async put(path: string, value: Value, options: PutOptions = {}): Promise<v1.PutValueResponse> {
     const request = create(v1.PutValueRequestSchema, {
@@ -69,12 +66,7 @@ export class Values extends Service {
       ttl: duration(options.ttlMs, "ttlMs"),
       leaseId: revision("lease", options.lease ?? 0n),
     });
-    const answer = await this.pool.ask((stubs, how) => stubs.values.putValue(request, how));
-    if ((request.ttl || request.leaseId) && !answer.leaseId) {
-      const agent = answer.header?.nodeName;
-      throw new AgentTooOld(`the value "${path}" was stored without expiry: agent ${agent} has no leases`);
-    }
-    return answer;
+    return this.pool.ask((stubs, how) => stubs.values.putValue(request, how));
   }
 
   /**
@@ -135,28 +127,20 @@ export class Values extends Service {
    * The values of all paths with a given prefix, sorted by path, by default the latest. Each page is fetched when it is
    * needed.
    *
-   * All pages show the revision of the first one, except with agents before 0.4.0.
+   * All pages show the revision of the first one.
    *
    * @throws RevisionCompacted - The history no longer has the revision of the listing. Start again.
    */
   async *list(prefix = "", options: ValueListOptions = {}): AsyncGenerator<v1.Value, void> {
     const of = { ...range(prefix, options), ...readAt(options), pathsOnly: options.pathsOnly ?? false };
     const found = pages((page) => this.pool.ask((stubs, how) => stubs.values.listValues({ ...of, ...page }, how)));
-    for await (const page of found) {
-      checkRevision(page.header, of.revision);
-      for (const value of page.values) {
-        // Agents before 0.4.0 ignore the range.
-        if (of.endPath && !isBefore(value.path, of.endPath)) return;
-        if (!isBefore(value.path, of.startPath)) yield value;
-      }
-    }
+    for await (const page of found) yield* page.values;
   }
 
   /** Returns the number of values that {@link Values.list} has with the same arguments. */
   async count(prefix = "", options: ValueReadOptions & PathRange = {}): Promise<number> {
     const request = { ...range(prefix, options), ...readAt(options) };
     const answer = await this.pool.ask((stubs, how) => stubs.values.countValues(request, how));
-    checkRevision(answer.header, request.revision);
     return Number(answer.count);
   }
 
@@ -169,7 +153,7 @@ export class Values extends Service {
       (stubs, cursor, how) =>
         stubs.values.watchValues({ prefix, cursor, exact, withPrevious, afterRevision: cursor ? 0n : after }, how),
       options,
-      new CursorBatcher((response) => !exact || narrow(response, prefix)),
+      new CursorBatcher(),
     );
   }
 
@@ -228,8 +212,7 @@ export class Values extends Service {
    * so that another caller can do the job.
    *
    * Periods count from 1970 in UTC, so a late run does not cancel the next one. To allow for clock differences, a
-   * period begins a tenth early (30 s at most), and two runs are a tenth of a period apart (1 min at most). Clusters
-   * before 0.4.0 count the period from the last run instead.
+   * period begins a tenth early (30 s at most), and two runs are a tenth of a period apart (1 min at most).
    *
    * @param who - The name of the caller. The value gets it if the caller is the first.
    */
@@ -245,13 +228,5 @@ export class Values extends Service {
       if (error instanceof ValueChanged) return false;
       throw error;
     }
-  }
-}
-
-function checkRevision(header: v1.ResponseHeader | undefined, wanted: bigint): void {
-  if (wanted && header?.revision !== wanted) {
-    throw new AgentTooOld(
-      `agent ${header?.nodeName} has no history: it read revision ${header?.revision}, not ${wanted}`,
-    );
   }
 }

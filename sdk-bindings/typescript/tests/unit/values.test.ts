@@ -1,4 +1,4 @@
-/** Watches and caches whose streams break, and agents that ignore newer fields. */
+/** Watches and caches whose streams break, and the requests for values. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -10,10 +10,8 @@ import { agent, error, serving, until } from "./servers.js";
 type Message = MessageInitShape<typeof q.v1.WatchValuesResponseSchema>;
 
 const CUT = error(Code.Unavailable);
-/** In the order of UTF-8, which is not that of UTF-16. */
-const PATHS = ["a", "b", "\uffee", "\u{10000}"];
 
-function snapshot(paths: string[], cursor = "", first = false): Message {
+function snapshot(paths: string[], cursor = "", first = true): Message {
   const value = { values: paths.map((path) => ({ path })), more: !cursor, first };
   return { cursor, header: { revision: BigInt(cursor) }, message: { case: "snapshot", value } };
 }
@@ -22,18 +20,15 @@ function put(path: string, cursor = "", stale = false): Message {
   return { cursor, header: { revision: BigInt(cursor), stale }, message: { case: "put", value: { path } } };
 }
 
-/** An agent before 0.4.0, whose watches send what a test adds to the script. */
-class OldAgent {
+/** An agent whose watches send what a test adds to the script. */
+class ScriptedAgent {
   readonly script: (Message | ConnectError)[] = [];
   readonly watches: q.v1.WatchValuesRequest[] = [];
   readonly puts: q.v1.PutValueRequest[] = [];
 
   route(router: ConnectRouter): void {
-    const header = { revision: 9n };
     router.service(q.v1.ValueService, {
       watchValues: (request, { signal }) => this.#watch(request, signal),
-      getValue: () => ({ header }),
-      listValues: () => ({ header, values: PATHS.map((path) => ({ path })) }),
       putValue: (request) => ({ modifiedRevision: BigInt(this.puts.push(request)) }),
     });
   }
@@ -50,13 +45,13 @@ class OldAgent {
   }
 }
 
-function scenario(name: string, work: (client: q.Client, old: OldAgent) => Promise<void>): void {
+function scenario(name: string, work: (client: q.Client, scripted: ScriptedAgent) => Promise<void>): void {
   test(name, { timeout: 60_000 }, async () => {
-    const old = new OldAgent();
-    const server = agent((router) => old.route(router));
+    const scripted = new ScriptedAgent();
+    const server = agent((router) => scripted.route(router));
     await serving(server, async (endpoint) => {
       await using client = new q.Client({ endpoints: [endpoint], callTimeoutMs: 30_000 });
-      await work(client, old);
+      await work(client, scripted);
     });
   });
 }
@@ -83,13 +78,9 @@ scenario("a broken transaction arrives once", async ({ values }, { script, watch
 });
 
 scenario("a broken snapshot is discarded", async ({ values }, { script }) => {
-  script.push(snapshot(["x"]), CUT, snapshot(["a"]), snapshot(["b"], "1"), snapshot(["y"]), snapshot(["c"], "2", true));
+  script.push(snapshot(["x"]), CUT, snapshot(["a"]), snapshot(["b"], "1", false));
+  script.push(snapshot(["y"]), snapshot(["c"], "2"));
   assert.deepEqual(await read(values.watch(), "2"), ["!a@", "b@1", "!c@2"]);
-});
-
-scenario("an exact watch drops other paths, and keeps their cursors", async ({ values }, { script }) => {
-  script.push(snapshot(["a", "ab"], "1"), put("ac"), put("a"), put("ab", "2"));
-  assert.deepEqual(await read(values.watch("a", { exact: true }), "2"), ["!a@1", "a@1", "@2"]);
 });
 
 scenario("a cache applies whole changes, and is stale without a current stream", async ({ values }, { script }) => {
@@ -105,7 +96,7 @@ scenario("a cache applies whole changes, and is stale without a current stream",
   script.push(put("b"), put("c", "2", true));
   await cache.waitChanged();
   assert.deepEqual(state(), ["a,b,c", 2n, true]);
-  script.push(snapshot(["d"]), snapshot(["e"], "3"));
+  script.push(snapshot(["d"]), snapshot(["e"], "3", false));
   await cache.waitChanged();
   assert.deepEqual(state(), ["d,e", 3n, false]);
   assert(await cache.waitChanged({ version: 1 }));
@@ -133,17 +124,10 @@ scenario("a cache does not open with half a snapshot", async ({ values }, { scri
   await assert.rejects(values.cache("", { timeoutMs: 200 }), q.DeadlineExceeded);
 });
 
-scenario("options that an old agent ignores give no wrong result", async ({ values }) => {
-  await assert.rejects(values.get("a", { revision: 3n }), q.AgentTooOld);
-  await assert.rejects(values.list("", { revision: 3n }).next(), q.AgentTooOld);
-  await assert.rejects(values.put("a", "", { ttlMs: 1000 }), /stored without expiry/);
-  await assert.rejects(values.put("a", "", { lease: 1n }), q.AgentTooOld);
+scenario("a deletion refuses an empty prefix or bound", async ({ values }) => {
   await assert.rejects(values.deletePrefix(""), q.OptionsError);
   await assert.rejects(values.deletePrefix("log/", { end: "" }), q.OptionsError);
   await assert.rejects(values.deletePrefix("", { end: "m" }), q.OptionsError);
-  const paths = [];
-  for await (const { path } of values.list("", { start: PATHS[1], end: PATHS[3] })) paths.push(path);
-  assert.deepEqual(paths, PATHS.slice(1, 3));
 });
 
 scenario("firstInPeriod sends the period and the age", async ({ values }, { puts }) => {
