@@ -70,7 +70,7 @@ func TestWatchReturnsOnlyWholeBatches(t *testing.T) {
 		client, send := streamingClient(t)
 		watch := client.Values.Watch("", WatchOptions{})
 		defer watch.Close()
-		send(snapshotMessage("lost", "", false), errCut, snapshotMessage("a", "", false), snapshotMessage("b", "1", false))
+		send(snapshotMessage("lost", "", true), errCut, snapshotMessage("a", "", true), snapshotMessage("b", "1", false))
 		expectNext(t, watch, snapshotMessage("a", "", true), "")
 		expectNext(t, watch, snapshotMessage("b", "1", false), "1")
 		// Together, the pauses are longer than a stream may be silent.
@@ -82,21 +82,10 @@ func TestWatchReturnsOnlyWholeBatches(t *testing.T) {
 	})
 }
 
-func TestExactWatchFiltersForOldAgent(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		client, send := streamingClient(t)
-		watch := client.Values.WatchWith("a", ValueWatchOptions{Exact: true})
-		defer watch.Close()
-		send(putMessage("ab", ""), putMessage("a", ""), putMessage("ac", "1"))
-		expectNext(t, watch, putMessage("a", ""), "")
-		expectNext(t, watch, &v1.WatchValuesResponse{Cursor: "1", Message: &v1.WatchValuesResponse_Bookmark{Bookmark: &v1.Bookmark{}}}, "1")
-	})
-}
-
 func TestCacheAppliesWholeBatchesAndReportsStaleness(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, send := streamingClient(t)
-		send(snapshotMessage("a", "1", false))
+		send(snapshotMessage("a", "1", true))
 		cache, err := client.Values.Cache(t.Context(), "")
 		must(t, err)
 		defer cache.Close()
@@ -108,7 +97,7 @@ func TestCacheAppliesWholeBatchesAndReportsStaleness(t *testing.T) {
 			{putMessage("b", ""), "a", false, false},
 			{putMessage("c", "2"), "abc", false, true},
 			{errCut, "abc", true, true},
-			{snapshotMessage("d", "", false), "abc", true, false},
+			{snapshotMessage("d", "", true), "abc", true, false},
 			{snapshotMessage("e", "3", false), "de", false, true},
 			{&v1.WatchValuesResponse{Cursor: "3", Header: &v1.ResponseHeader{Stale: true}}, "de", true, true},
 			{&v1.WatchValuesResponse{Cursor: "3", Header: &v1.ResponseHeader{Revision: 3}}, "de", false, true},
@@ -146,7 +135,7 @@ func TestNameCacheKeepsOneBindingPerSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, send := streamingClient(t)
 		bindings := []*v1.Binding{{Path: "a", SessionId: "1"}, {Path: "a", SessionId: "2"}}
-		send(&v1.WatchNamesResponse{Cursor: "1", Message: &v1.WatchNamesResponse_Snapshot{Snapshot: &v1.NameSnapshot{Bindings: bindings}}})
+		send(&v1.WatchNamesResponse{Cursor: "1", Message: &v1.WatchNamesResponse_Snapshot{Snapshot: &v1.NameSnapshot{Bindings: bindings, First: true}}})
 		cache, err := client.Names.Cache(t.Context(), "")
 		must(t, err)
 		send(&v1.WatchNamesResponse{Cursor: "2", Message: &v1.WatchNamesResponse_Bound{Bound: bindings[0]}})

@@ -27,8 +27,6 @@ var (
 	// ErrSilent: no agent kept the session alive in time. Others may soon get what the session holds. If an agent
 	// answers before that, the session is valid again.
 	ErrSilent = errors.New("no agent could keep the session alive in time")
-	// ErrAgentTooOld: the agent ignored an option that it does not know. The text says what it did instead.
-	ErrAgentTooOld = errors.New("the agent is too old")
 )
 
 // Reason is a documented reason why an agent refuses a call. It is an error for [errors.Is].

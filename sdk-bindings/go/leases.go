@@ -51,7 +51,7 @@ func (v *Values) RevokeLease(ctx context.Context, lease uint64) (*v1.RevokeLease
 	})
 }
 
-// LeasedEdit sets a value that belongs to a lease in [Values.Change]. Agents before 0.4.0 refuse it.
+// LeasedEdit sets a value that belongs to a lease in [Values.Change].
 func LeasedEdit(path string, value []byte, lease uint64) *v1.ValueEdit {
 	return &v1.ValueEdit{Path: path, Edit: &v1.ValueEdit_PutLeased{PutLeased: &v1.LeasedValue{Value: value, LeaseId: lease}}}
 }

@@ -38,7 +38,7 @@ type uncertainty struct {
 
 // record notes a failed attempt.
 func (u *uncertainty) record(started instant, d *delivery, f *failure) {
-	// An old agent has no reason for a method that it does not know.
+	// UNIMPLEMENTED has no reason, but the method has not run.
 	isRefused := f.Reason.promisesNoChange() || f.Reason == "" && f.Code == codes.Unimplemented
 	if !u.exists && (d.changeMade.Load() || d.changeSent.Load() && !isRefused) {
 		u.exists, u.since = true, started

@@ -153,25 +153,3 @@ func TestRetryKeepsIDAndHasAgeAfterUncertainAttempt(t *testing.T) {
 		}
 	})
 }
-
-func TestOptionsThatOldAgentIgnoresAreNoticed(t *testing.T) {
-	_, client := serveWith(t, func(stream grpc.ServerStream) error {
-		values := []*v1.Value{{Path: "a"}, {Path: "b"}, {Path: "c"}}
-		return stream.SendMsg(&v1.ListValuesResponse{Header: &v1.ResponseHeader{Revision: 9}, Values: values})
-	})
-	_, err := client.Values.PutWith(t.Context(), "a", nil, PutOptions{TTL: time.Minute})
-	expectOutcome(t, err, ErrAgentTooOld, "", false)
-	_, err = client.Values.GetWith(t.Context(), "a", ReadOptions{Revision: 8})
-	expectOutcome(t, err, ErrAgentTooOld, "", false)
-	for _, err := range client.Values.ListWith(t.Context(), Range{}, ReadOptions{Revision: 8}) {
-		expectOutcome(t, err, ErrAgentTooOld, "", false)
-	}
-	paths := ""
-	for value, err := range client.Values.ListWith(t.Context(), Range{Start: "b", End: "c"}, ReadOptions{Revision: 9}) {
-		must(t, err)
-		paths += value.GetPath()
-	}
-	if paths != "b" {
-		t.Error(paths)
-	}
-}

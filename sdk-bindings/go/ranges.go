@@ -3,7 +3,6 @@ package quorate
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"iter"
 
 	v1 "github.com/quorate/quorate/sdk-bindings/go/v1"
@@ -22,7 +21,7 @@ type Range struct {
 // ReadOptions are options for reading values.
 type ReadOptions struct {
 	// Revision is the revision at which to read. The read fails with [ErrRevisionCompacted] if the cluster no longer has
-	// it, and with [ErrAgentTooOld] if the agent keeps no history. Default: the current one.
+	// it. Default: the current one.
 	Revision uint64
 	// Consistency is how current the answer must be. Default: [Latest].
 	Consistency v1.Consistency
@@ -39,29 +38,12 @@ func (v *Values) ListPathsWith(ctx context.Context, paths Range, options ReadOpt
 }
 
 func (v *Values) list(ctx context.Context, paths Range, options ReadOptions, pathsOnly bool) iter.Seq2[*v1.Value, error] {
-	answers := pages(ctx, v.pool, func(ctx context.Context, stubs *Stubs, token string) (*v1.ListValuesResponse, error) {
+	return pages(ctx, v.pool, func(ctx context.Context, stubs *Stubs, token string) (*v1.ListValuesResponse, error) {
 		return stubs.Values.ListValues(ctx, &v1.ListValuesRequest{
 			Prefix: paths.Prefix, StartPath: paths.Start, EndPath: paths.End, Revision: options.Revision,
 			Consistency: options.Consistency, PathsOnly: pathsOnly, PageSize: page, PageToken: token,
 		})
-	}, func(answer *v1.ListValuesResponse) []*v1.ListValuesResponse { return []*v1.ListValuesResponse{answer} })
-	return func(yield func(*v1.Value, error) bool) {
-		for answer, err := range answers {
-			if err := cmp.Or(err, options.confirm(answer.GetHeader())); err != nil {
-				yield(nil, err)
-				return
-			}
-			for _, value := range answer.GetValues() {
-				// Agents before 0.4.0 ignore the bounds.
-				if paths.End != "" && value.GetPath() >= paths.End {
-					return
-				}
-				if value.GetPath() >= paths.Start && !yield(value, nil) {
-					return
-				}
-			}
-		}
-	}
+	}, (*v1.ListValuesResponse).GetValues)
 }
 
 // Count returns the number of values in a range that the caller may see.
@@ -74,10 +56,7 @@ func (v *Values) Count(ctx context.Context, paths Range, options ReadOptions) (u
 			Revision: options.Revision, Consistency: options.withDefaults().Consistency,
 		})
 	})
-	if err := cmp.Or(err, options.confirm(answer.GetHeader())); err != nil {
-		return 0, err
-	}
-	return answer.GetCount(), nil
+	return answer.GetCount(), err
 }
 
 // DeletePrefix deletes all values with a prefix in one revision, if all conditions hold. An empty prefix fails with
@@ -115,12 +94,4 @@ func (v *Values) deleteRange(
 func (o ReadOptions) withDefaults() ReadOptions {
 	o.Consistency = cmp.Or(o.Consistency, Latest)
 	return o
-}
-
-// confirm checks that an answer shows the requested revision.
-func (o ReadOptions) confirm(header *v1.ResponseHeader) error {
-	if o.Revision != 0 && o.Revision != header.GetRevision() {
-		return fmt.Errorf("%w: it read revision %d instead of %d", ErrAgentTooOld, header.GetRevision(), o.Revision)
-	}
-	return nil
 }

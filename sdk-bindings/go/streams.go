@@ -6,7 +6,6 @@ import (
 	"io"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -51,8 +50,6 @@ type streamingConn struct {
 	// ctx ends all streams.
 	ctx context.Context
 	key *currentKey
-	// refusesReads says that the agent takes no read on a stream, as before 0.4.0.
-	refusesReads atomic.Bool
 
 	lock      sync.Mutex
 	idle      []*callStream
@@ -69,9 +66,8 @@ type callStream struct {
 // Invoke implements [grpc.ClientConnInterface].
 func (c *streamingConn) Invoke(ctx context.Context, method string, request, response any, options ...grpc.CallOption) error {
 	call, field := asStreamed(ctx, request.(proto.Message), options)
-	isRead := call.GetGetValue() != nil
 	var stream *callStream
-	if call != nil && (!isRead || !c.refusesReads.Load()) {
+	if call != nil {
 		stream = c.send(call)
 	}
 	if stream == nil {
@@ -79,12 +75,6 @@ func (c *streamingConn) Invoke(ctx context.Context, method string, request, resp
 	}
 	err := c.receive(ctx, stream, field, response.(proto.Message))
 	deliveryOf(ctx).record(method, true, err == nil)
-	if isRead && status.Code(err) == codes.InvalidArgument {
-		// If the request is valid, the agent has refused the method.
-		if err = c.ClientConn.Invoke(ctx, method, request, response, options...); err == nil {
-			c.refusesReads.Store(true)
-		}
-	}
 	return err
 }
 

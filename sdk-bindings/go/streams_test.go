@@ -24,13 +24,12 @@ const (
 	byRetry
 )
 
-// streamingAgent is a server for values. On a stream, the path of a change selects its behaviour.
+// streamingAgent is a server for values. On a stream, it refuses reads, and the path of a change selects its behaviour.
 type streamingAgent struct {
 	v1.UnimplementedValueServiceServer
 	v1.UnimplementedCallServiceServer
 	refusesStreams bool
 	opened         atomic.Int64
-	refusedReads   atomic.Int64
 	// hanging gets the context of a stream whose call gets no response.
 	hanging chan context.Context
 }
@@ -59,8 +58,7 @@ func (a *streamingAgent) StreamCalls(stream v1.CallService_StreamCallsServer) er
 		}
 		switch put := call.GetPutValue(); {
 		case put == nil:
-			a.refusedReads.Add(1)
-			return status.Error(codes.InvalidArgument, "unknown to this agent")
+			return refusedWith(codes.InvalidArgument, ErrBadRequest)
 		case put.GetPath() == "hangs":
 			a.hanging <- stream.Context()
 			<-stream.Context().Done()
@@ -112,17 +110,11 @@ func put(ctx context.Context, t *testing.T, client *Client, path string, bytes i
 func (a *streamingAgent) withStream(t *testing.T) *Client {
 	t.Helper()
 	client := a.client(t)
-	waitForStream(t, client)
-	return client
-}
-
-// waitForStream waits until a client has an idle stream.
-func waitForStream(t *testing.T, client *Client) {
-	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for put(ctx, t, client, "a", 1) != byStream {
 	}
+	return client
 }
 
 func TestOnlyPlainSmallCallsUseStreams(t *testing.T) {
@@ -161,19 +153,9 @@ func TestRefusedStreamsFailNoCall(t *testing.T) {
 	}
 }
 
-func TestAnOlderAgentGetsReadsAsSingleCalls(t *testing.T) {
-	agent := new(streamingAgent)
-	client := agent.withStream(t)
-	for range 2 {
-		value, err := client.Values.Get(t.Context(), "a", Latest)
-		if value.GetModifiedRevision() != bySingleCall {
-			t.Fatal(value, err)
-		}
-		// The next read would find a stream.
-		waitForStream(t, client)
-	}
-	if refused := agent.refusedReads.Load(); refused != 1 {
-		t.Error("reads on a stream:", refused)
+func TestARefusedReadIsNotRepeatedAsASingleCall(t *testing.T) {
+	if value, err := new(streamingAgent).withStream(t).Values.Get(t.Context(), "a", Latest); !errors.Is(err, ErrBadRequest) {
+		t.Error(value, err)
 	}
 }
 

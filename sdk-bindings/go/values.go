@@ -1,10 +1,8 @@
 package quorate
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"time"
 
@@ -35,10 +33,7 @@ func (v *Values) get(ctx context.Context, path string, options ReadOptions) (*v1
 	answer, err := ask(ctx, v.pool, func(ctx context.Context, stubs *Stubs) (*v1.GetValueResponse, error) {
 		return stubs.Values.GetValue(ctx, &v1.GetValueRequest{Path: path, Consistency: options.Consistency, Revision: options.Revision})
 	})
-	if err := cmp.Or(err, options.confirm(answer.GetHeader())); err != nil {
-		return nil, err
-	}
-	return answer.GetValue(), nil
+	return answer.GetValue(), err
 }
 
 // List returns the values of all paths with a given prefix, sorted by path. Each page is fetched when it is needed, and
@@ -64,27 +59,23 @@ type ValueWatchOptions struct {
 	WatchOptions
 	// Exact watches only the path that equals the prefix.
 	Exact bool
-	// WithPrevious adds the previous value to each change. Agents before 0.4.0 ignore it.
+	// WithPrevious adds the previous value to each change.
 	WithPrevious bool
 	// AfterRevision starts with the changes after this revision instead of a snapshot, unless there is a cursor. The
-	// watch ends with [ErrRevisionCompacted] if the cluster no longer has them. Agents before 0.4.0 send a snapshot.
+	// watch ends with [ErrRevisionCompacted] if the cluster no longer has them.
 	AfterRevision uint64
 }
 
 // WatchWith is [Values.Watch] with more options.
 func (v *Values) WatchWith(prefix string, options ValueWatchOptions) *Watch[v1.WatchValuesResponse] {
 	type stream = grpc.ServerStreamingClient[v1.WatchValuesResponse]
-	watch := newWatch(v.pool, options.WatchOptions, func(ctx context.Context, stubs *Stubs, cursor string) (stream, error) {
+	return newWatch(v.pool, options.WatchOptions, func(ctx context.Context, stubs *Stubs, cursor string) (stream, error) {
 		request := &v1.WatchValuesRequest{Prefix: prefix, Cursor: cursor, Exact: options.Exact, WithPrevious: options.WithPrevious}
 		if cursor == "" {
 			request.AfterRevision = options.AfterRevision
 		}
 		return stubs.Values.WatchValues(ctx, request)
 	})
-	if options.Exact {
-		watch.filter = func(batch []*v1.WatchValuesResponse) []*v1.WatchValuesResponse { return onlyPath(prefix, batch) }
-	}
-	return watch
 }
 
 // Put sets a value (at most 1 MiB) if all conditions hold (at most 128). It returns the revision of the change when the
@@ -108,13 +99,12 @@ type PutOptions struct {
 
 // PutWith is [Values.Put] with options. It returns the revision of the change and the id of the lease.
 //
-// Errors: those of [Values.Put]; [ErrLeaseNotFound] if the lease has ended; [ErrAgentTooOld], together with the
-// response, if the value was stored without expiry.
+// Errors: those of [Values.Put]; [ErrLeaseNotFound] if the lease has ended.
 func (v *Values) PutWith(
 	ctx context.Context, path string, value []byte, options PutOptions, conditions ...*v1.ValueCondition,
 ) (*v1.PutValueResponse, error) {
 	id := requestID()
-	answer, err := ask(ctx, v.pool, func(ctx context.Context, stubs *Stubs) (*v1.PutValueResponse, error) {
+	return ask(ctx, v.pool, func(ctx context.Context, stubs *Stubs) (*v1.PutValueResponse, error) {
 		request := &v1.PutValueRequest{
 			Path: path, Value: value, Conditions: conditions, LeaseId: options.Lease, RequestId: id, RequestAge: requestAge(ctx),
 		}
@@ -123,10 +113,6 @@ func (v *Values) PutWith(
 		}
 		return stubs.Values.PutValue(ctx, request)
 	})
-	if err == nil && options != (PutOptions{}) && answer.GetLeaseId() == 0 {
-		err = fmt.Errorf("%w: the value was stored without expiry", ErrAgentTooOld)
-	}
-	return answer, err
 }
 
 // Delete deletes a value if all conditions hold, and returns whether it existed. Otherwise it works like [Values.Put].
@@ -159,9 +145,8 @@ func (v *Values) Change(
 // caller, which is in who.
 //
 // Periods count from 1970 in UTC, by the clock of the leader, so a late run does not cancel the next one. For clocks
-// that differ, a period begins a tenth early (30 s at most), and two runs are a tenth apart (1 min at most). A cluster
-// without the feature value-history counts the period from the last run. If the job fails, delete the value, so that
-// another caller can do the job.
+// that differ, a period begins a tenth early (30 s at most), and two runs are a tenth apart (1 min at most). If the job
+// fails, delete the value, so that another caller can do the job.
 //
 // Errors: those of [Values.Put], except [ErrValueChanged]. If the outcome is unknown, read the value to see who was
 // first.

@@ -47,8 +47,6 @@ type WatchOptions struct {
 type Watch[M any] struct {
 	pool *pool
 	open func(context.Context, *Stubs, string) (grpc.ServerStreamingClient[M], error)
-	// filter, if set, replaces each batch of messages.
-	filter func([]*M) []*M
 	// onDrop, if set, is called when the watch has lost or left its stream. It must not use the watch.
 	onDrop func()
 
@@ -177,11 +175,7 @@ func (w *Watch[M]) receive(ctx context.Context) ([]*M, error) {
 	w.pool.noteStaleness(reader.index, headerOf(next.message).GetStale())
 	w.lock.Lock()
 	defer w.lock.Unlock()
-	batch := reader.batcher.add(next.message)
-	if w.filter != nil {
-		batch = w.filter(batch)
-	}
-	return batch, nil
+	return reader.batcher.add(next.message), nil
 }
 
 // await waits for the next message or error of a stream.
