@@ -1,8 +1,6 @@
 package io.quorate;
 
-import io.quorate.QuorateException.AgentTooOld;
 import io.quorate.v1.PutValueRequest;
-import io.quorate.v1.PutValueResponse;
 import java.time.Duration;
 
 /** When a durable value is deleted: after a time to live, or with a lease. */
@@ -35,13 +33,5 @@ public final class Expiry {
 
     PutValueRequest.Builder newRequest() {
         return fields.toBuilder();
-    }
-
-    /** Checks that the agent has applied the expiry. */
-    PutValueResponse confirm(PutValueResponse answer) {
-        if ((fields.hasTtl() || fields.getLeaseId() != 0) && answer.getLeaseId() == 0) {
-            throw new AgentTooOld("the value was stored without expiry");
-        }
-        return answer;
     }
 }

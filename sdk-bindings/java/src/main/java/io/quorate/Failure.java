@@ -139,7 +139,7 @@ final class Failure {
         return FINAL.contains(code);
     }
 
-    /** Whether an agent has refused the request. An old agent has no reason for a method that it does not know. */
+    /** Whether an agent has refused the request. UNIMPLEMENTED has no reason, but the method has not run. */
     boolean promisesNoChange() {
         return answer.reason().isEmpty()
                 ? answer.code() == Status.Code.UNIMPLEMENTED

@@ -1,8 +1,5 @@
 package io.quorate;
 
-import java.nio.charset.StandardCharsets;
-import java.util.Arrays;
-
 /**
  * The paths that match a prefix and two bounds. Paths are ordered by their bytes in UTF-8.
  *
@@ -30,13 +27,5 @@ public record PathRange(String prefix, String start, String end) {
      */
     public static PathRange between(String start, String end) {
         return new PathRange("", start, end);
-    }
-
-    boolean isWithinBounds(String path) {
-        return (start.isEmpty() || compare(path, start) >= 0) && (end.isEmpty() || compare(path, end) < 0);
-    }
-
-    private static int compare(String a, String b) {
-        return Arrays.compareUnsigned(a.getBytes(StandardCharsets.UTF_8), b.getBytes(StandardCharsets.UTF_8));
     }
 }

@@ -60,13 +60,6 @@ public class QuorateException extends RuntimeException {
         return this;
     }
 
-    /** The agent ignored an option that it does not know. The text says what it did instead. */
-    public static final class AgentTooOld extends QuorateException {
-        AgentTooOld(String text) {
-            super("the agent is too old: " + text);
-        }
-    }
-
     /**
      * An option has a value that is not allowed, or a library on the class path is too old. Nothing was sent. Do not
      * retry: correct the option or the library.

@@ -50,7 +50,7 @@ public record ValueChanges(List<ValueEdit> edits, List<ValueCondition> condition
         }
 
         /**
-         * Sets a value that belongs to a lease. Agents before 0.4.0 refuse it.
+         * Sets a value that belongs to a lease.
          *
          * @param path the path of the value
          * @param value the value: at most 1 MiB

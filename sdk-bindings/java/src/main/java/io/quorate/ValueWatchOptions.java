@@ -4,9 +4,8 @@ package io.quorate;
  * Options that only a watch of values has.
  *
  * @param exact watches only the path that equals the prefix
- * @param withPrevious adds the previous value to each change; agents before 0.4.0 ignore it
- * @param afterRevision without a cursor, starts with the changes after this revision; 0 starts with a snapshot, as
- *     agents before 0.4.0 always do
+ * @param withPrevious adds the previous value to each change
+ * @param afterRevision without a cursor, starts with the changes after this revision; 0 starts with a snapshot
  */
 public record ValueWatchOptions(boolean exact, boolean withPrevious, long afterRevision) {
     /** {@return a builder with the defaults} */

@@ -1,7 +1,6 @@
 package io.quorate;
 
 import com.google.protobuf.ByteString;
-import io.quorate.QuorateException.AgentTooOld;
 import io.quorate.QuorateException.BadOptions;
 import io.quorate.QuorateException.ValueChanged;
 import io.quorate.v1.ChangeValuesRequest;
@@ -16,7 +15,6 @@ import io.quorate.v1.ListValuesRequest;
 import io.quorate.v1.ListValuesResponse;
 import io.quorate.v1.PutValueRequest;
 import io.quorate.v1.PutValueResponse;
-import io.quorate.v1.ResponseHeader;
 import io.quorate.v1.Value;
 import io.quorate.v1.ValueCondition;
 import io.quorate.v1.ValueServiceGrpc;
@@ -74,7 +72,6 @@ public final class Values {
      * @param revision the revision at which to read; 0 for the current one
      * @return the value; empty if it did not exist
      * @throws QuorateException.RevisionCompacted the cluster no longer has the revision
-     * @throws QuorateException.AgentTooOld the agent keeps no history
      */
     public Optional<Value> get(String path, long revision) {
         return Futures.await(getAsync(path, revision));
@@ -93,16 +90,9 @@ public final class Values {
                 .setConsistency(Consistency.CONSISTENCY_LATEST)
                 .setRevision(revision)
                 .build();
-        return Futures.outward(pool.ask(stubs -> stubs.values().getValue(request)), answer -> {
-            confirm(revision, answer.getHeader());
-            return answer.hasValue() ? Optional.of(answer.getValue()) : Optional.empty();
-        });
-    }
-
-    private static void confirm(long revision, ResponseHeader header) {
-        if (revision != 0 && revision != header.getRevision()) {
-            throw new AgentTooOld("it read revision " + header.getRevision() + " instead of " + revision);
-        }
+        return Futures.outward(
+                pool.ask(stubs -> stubs.values().getValue(request)),
+                answer -> answer.hasValue() ? Optional.of(answer.getValue()) : Optional.empty());
     }
 
     /**
@@ -142,7 +132,6 @@ public final class Values {
      * @param conditions up to 128 conditions; see {@link Conditions}
      * @return the revision of the change, and the id of the lease
      * @throws QuorateException.LeaseNotFound the lease has ended
-     * @throws QuorateException.AgentTooOld the value was stored without expiry
      */
     public PutValueResponse putExpiring(String path, ByteString value, Expiry expiry, ValueCondition... conditions) {
         return Futures.await(putExpiringAsync(path, value, expiry, conditions));
@@ -159,7 +148,7 @@ public final class Values {
      */
     public CompletableFuture<PutValueResponse> putExpiringAsync(
             String path, ByteString value, Expiry expiry, ValueCondition... conditions) {
-        return Futures.outward(set(path, value, expiry.newRequest(), conditions), expiry::confirm);
+        return Futures.outward(set(path, value, expiry.newRequest(), conditions), answer -> answer);
     }
 
     /** {@return the leases, with which several values expire together} */
@@ -385,19 +374,14 @@ public final class Values {
                 .setConsistency(Consistency.CONSISTENCY_LATEST)
                 .setPathsOnly(pathsOnly)
                 .setPageSize(Pages.SIZE);
-        Stream<Value> values = Pages.stream(
+        return Pages.stream(
                 token -> page(request.setPageToken(token).build()),
                 ListValuesResponse::getValuesList,
                 ListValuesResponse::getNextPageToken);
-        // Agents before 0.4.0 ignore the bounds.
-        return values.filter(value -> range.isWithinBounds(value.getPath()));
     }
 
     private ListValuesResponse page(ListValuesRequest request) {
-        ListValuesResponse answer =
-                Futures.await(pool.ask(stubs -> stubs.values().listValues(request)));
-        confirm(request.getRevision(), answer.getHeader());
-        return answer;
+        return Futures.await(pool.ask(stubs -> stubs.values().listValues(request)));
     }
 
     /**
@@ -427,10 +411,7 @@ public final class Values {
                 .setRevision(revision)
                 .setConsistency(Consistency.CONSISTENCY_LATEST)
                 .build();
-        return Futures.outward(pool.ask(stubs -> stubs.values().countValues(request)), answer -> {
-            confirm(revision, answer.getHeader());
-            return answer.getCount();
-        });
+        return Futures.outward(pool.ask(stubs -> stubs.values().countValues(request)), answer -> answer.getCount());
     }
 
     /**
@@ -510,7 +491,7 @@ public final class Values {
                         WatchValuesResponse::getCursor,
                         message -> message.getHeader()),
                 options,
-                () -> selection.exact() ? Batcher.ofValue(prefix) : Batcher.ofValues());
+                Batcher::ofValues);
     }
 
     /**
@@ -520,8 +501,7 @@ public final class Values {
      *
      * <p>Periods count from 1970 in UTC, by the clock of the leader, so a late run does not cancel the next one. For
      * clocks that differ, a period begins a tenth early (30 s at most), and two runs are a tenth apart (1 min at most).
-     * A cluster without the feature {@code value-history} counts the period from the last run. If the job fails,
-     * {@link #delete} the value, so that another caller can do the job.
+     * If the job fails, {@link #delete} the value, so that another caller can do the job.
      *
      * @param path the path of the value
      * @param period the length of a period

@@ -5,7 +5,6 @@ import static io.quorate.MockValues.refusal;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
-import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.grpc.Status.Code;
 import io.grpc.stub.StreamObserver;
@@ -72,9 +71,8 @@ final class CacheTest {
     void watchReturnsOnlyWholeBatches() throws Exception {
         Watch<WatchValuesResponse> watch = values.watch("");
         CompletableFuture<WatchValuesResponse> next = watch.nextAsync();
-        stream(snapshot("lost", "", false)).onError(cut());
-        stream(snapshot("a", "", false), snapshot("b", "1", false), put("c", ""))
-                .onError(cut());
+        stream(snapshot("lost", "", true)).onError(cut());
+        stream(snapshot("a", "", true), snapshot("b", "1", false), put("c", "")).onError(cut());
         assertEquals(snapshot("a", "", true), next.get());
         assertEquals("", watch.cursor());
         assertEquals(snapshot("b", "1", false), watch.next());
@@ -87,20 +85,9 @@ final class CacheTest {
     }
 
     @Test
-    void exactWatchFiltersForOldAgent() throws Exception {
-        Watch<WatchValuesResponse> watch = values.watch(
-                "a", WatchOptions.DEFAULT, ValueWatchOptions.builder().exact().build());
-        CompletableFuture<WatchValuesResponse> next = watch.nextAsync();
-        stream(put("ab", ""), put("a", ""), put("ac", "1"));
-        assertEquals(put("a", ""), next.get());
-        assertTrue(watch.next().hasBookmark());
-        assertEquals("1", watch.cursor());
-    }
-
-    @Test
     void cacheAppliesWholeBatchesAndReportsStaleness() throws Exception {
         CompletableFuture<Cache<Value>> opening = values.cacheAsync("", Duration.ofSeconds(50));
-        StreamObserver<WatchValuesResponse> stream = stream(snapshot("a", "1", false), put("lost", ""));
+        StreamObserver<WatchValuesResponse> stream = stream(snapshot("a", "1", true), put("lost", ""));
         Cache<Value> cache = opening.get();
         expect(cache, false, "a");
 
@@ -110,7 +97,7 @@ final class CacheTest {
         expect(cache, true, "a");
 
         change = cache.nextChange();
-        stream = stream(snapshot("b", "", false), snapshot("c", "2", false));
+        stream = stream(snapshot("b", "", true), snapshot("c", "2", false));
         change.get();
         expect(cache, false, "b", "c");
 

@@ -10,8 +10,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import com.google.protobuf.ByteString;
 import io.grpc.Status.Code;
 import io.grpc.StatusException;
-import io.grpc.stub.StreamObserver;
-import io.quorate.QuorateException.AgentTooOld;
 import io.quorate.QuorateException.BadOptions;
 import io.quorate.QuorateException.Closed;
 import io.quorate.QuorateException.Interrupted;
@@ -19,14 +17,11 @@ import io.quorate.QuorateException.OutcomeUnknown;
 import io.quorate.QuorateException.Refused;
 import io.quorate.QuorateException.Unavailable;
 import io.quorate.QuorateException.ValueChanged;
-import io.quorate.v1.GetValueResponse;
 import io.quorate.v1.MembershipServiceGrpc;
 import io.quorate.v1.PutValueRequest;
-import io.quorate.v1.PutValueResponse;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -144,25 +139,5 @@ final class OutcomeTest {
             assertEquals(first.request(), second.toBuilder().clearRequestAge().build());
             assertEquals(3600, second.getPeriod().getSeconds());
         }
-    }
-
-    @Test
-    void optionsThatOldAgentIgnoresAreNoticed() throws InterruptedException {
-        CompletableFuture<?> put = values.putExpiringAsync("a", ByteString.EMPTY, Expiry.withLease(7));
-        answer(agent.puts.take().answers(), PutValueResponse.getDefaultInstance());
-        expect(put, AgentTooOld.class, "", false);
-        CompletableFuture<?> get = values.getAsync("a", 7);
-        answer(agent.gets.take(), GetValueResponse.getDefaultInstance());
-        expect(get, AgentTooOld.class, "", false);
-        assertEquals(
-                List.of("b"),
-                Stream.of("a", "b", "c")
-                        .filter(PathRange.between("b", "c")::isWithinBounds)
-                        .toList());
-    }
-
-    private static <R> void answer(StreamObserver<R> call, R response) {
-        call.onNext(response);
-        call.onCompleted();
     }
 }
