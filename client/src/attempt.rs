@@ -156,10 +156,8 @@ stubs! {
 #[derive(Debug, Default)]
 pub(crate) struct StreamPool {
     idle: Mutex<Vec<CallStream>>,
-    /// Whether the agent, or a proxy in front of it, does not know `CallService`.
+    /// Whether a proxy in front of the agent does not pass `CallService` on.
     pub(crate) are_unknown: AtomicBool,
-    /// Whether the agent takes no read on a stream, as before 0.4.0.
-    pub(crate) refuse_reads: AtomicBool,
 }
 
 #[derive(Debug)]

@@ -17,12 +17,9 @@ use crate::pages::MAX_STARTS;
 use crate::pool::Pool;
 use crate::reason::Reason;
 use crate::retry::{Limits, Safety, is_retryable};
-use crate::value::ReadOptions;
 
 /// Number of backup bytes in one message.
 const CHUNK_BYTES: usize = 64 * 1024;
-/// The path for a read whose only purpose is to get the revision.
-const ANY_PATH: &str = "backup";
 
 impl Client {
     /// Returns the whole cluster database, with all durable values, as a file for [`restore`](Self::restore).
@@ -58,16 +55,10 @@ impl Client {
         let candidates = self.each().enumerate().map(|(index, client)| {
             let begun = first.take_if(|_| index == first_index);
             async move {
-                let mut reader = match begun {
-                    Some(reader) => reader,
-                    None => BackupReader { pool: self.pool.clone(), index, ..client.begin_backup().await? },
-                };
-                if reader.revisions[1] == 0 {
-                    // An agent before 0.4.0 does not announce its revisions.
-                    let read = client.value_with(ANY_PATH, ReadOptions::new().local(true)).await;
-                    reader.revisions[0] = read.ok().and_then(|read| read.header).map_or(0, |header| header.revision);
+                match begun {
+                    Some(reader) => Ok::<_, Error>(reader),
+                    None => Ok(BackupReader { pool: self.pool.clone(), index, ..client.begin_backup().await? }),
                 }
-                Ok::<_, Error>(reader)
             }
         });
         let readers = join_all(candidates).await.into_iter().flatten();

@@ -52,9 +52,6 @@ pub enum Error {
         /// Description of the violation.
         what: &'static str,
     },
-    /// An agent of an earlier release ignored a part of the request, with this consequence.
-    #[error("{0}: the agent is too old for this request")]
-    Unsupported(&'static str),
 }
 
 impl Error {
@@ -73,7 +70,7 @@ impl Error {
                 let first = tried.iter().find_map(|t| t.cause.reason())?;
                 Some(if self.outcome_unknown() { &Reason::OutcomeUnknown } else { first })
             }
-            Self::Options(_) | Self::SeveralEndpoints(_) | Self::Contract { .. } | Self::Unsupported(_) => None,
+            Self::Options(_) | Self::SeveralEndpoints(_) | Self::Contract { .. } => None,
         }
     }
 }

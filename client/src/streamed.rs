@@ -64,22 +64,15 @@ macro_rules! streamed {
         impl Attempt {$(
             pub(crate) async fn $function(self, message: &v1::$request) -> Result<Response<v1::$response>, Status> {
                 let request = || v1::$request { $($age: self.request_age(),)? ..message.clone() };
-                let call = self.may_stream(message).then(|| Call::$method(request()));
-                let is_read = matches!(call, Some(Call::GetValue(_)));
-                let mut is_refused_read = false;
-                if let Some(call) = call.filter(|_| !(is_read && self.streams.refuse_reads.load(Ordering::Relaxed))) {
-                    match self.exchange(call).await {
+                if self.may_stream(message) {
+                    match self.exchange(Call::$method(request())).await {
                         Ok(Some(Answer::$method(response))) => return Ok(Response::new(response)),
                         Ok(_) => return Err(Status::internal("the agent sent the response of another method")),
-                        Err(status) if is_read && status.code() == Code::InvalidArgument => is_refused_read = true,
                         Err(status) if status.code() != Code::Unimplemented => return Err(status),
                         Err(_) => self.streams.are_unknown.store(true, Ordering::Relaxed),
                     }
                 }
-                let response = Box::pin(async { self.$stub().$function(self.request(request())).await }).await?;
-                // The request was valid, so the agent has refused the method.
-                self.streams.refuse_reads.fetch_or(is_refused_read, Ordering::Relaxed);
-                Ok(response)
+                Box::pin(async { self.$stub().$function(self.request(request())).await }).await
             }
         )*}
     };

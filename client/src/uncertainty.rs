@@ -23,7 +23,7 @@ impl Error {
             Self::Unavailable { tried } | Self::Deadline { tried, .. } => {
                 tried.last().is_some_and(|last| last.cause == Cause::OutcomeUnknown)
             }
-            Self::Options(_) | Self::SeveralEndpoints(_) | Self::Contract { .. } | Self::Unsupported(_) => false,
+            Self::Options(_) | Self::SeveralEndpoints(_) | Self::Contract { .. } => false,
         }
     }
 }

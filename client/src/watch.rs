@@ -7,7 +7,6 @@ mod options;
 mod resume;
 mod stream;
 
-use futures_util::{StreamExt, TryStreamExt};
 use quorate_proto::v1;
 
 pub(crate) use self::context::HEALTHY_STREAM_AGE;
@@ -66,18 +65,13 @@ pub(crate) fn names(pool: Pool, options: NameWatchOptions) -> Result<Watch<v1::W
 pub(crate) fn values(pool: Pool, options: ValueWatchOptions) -> Result<Watch<v1::WatchValuesResponse>, OptionsError> {
     let ValueWatchOptions { prefix, cursor, resume, exact, with_previous, after_revision } = options;
     resume.check()?;
-    let path = prefix.clone();
     let open = move |a: Attempt, cursor: String| {
         let (prefix, after_revision) = (prefix.clone(), if cursor.is_empty() { after_revision } else { 0 });
         let request =
             v1::WatchValuesRequest { prefix, cursor, exact, with_previous, after_revision, require_quorum: false };
         async move { a.values().watch_values(a.request(request)).await }
     };
-    let mut watch = resume::watch(pool, resume, cursor.unwrap_or_default(), open, |message| &message.cursor);
-    if exact {
-        watch.messages = watch.messages.map_ok(move |response| message::only_path(response, &path)).boxed();
-    }
-    Ok(watch)
+    Ok(resume::watch(pool, resume, cursor.unwrap_or_default(), open, |message| &message.cursor))
 }
 
 /// Watches the leader of an election.

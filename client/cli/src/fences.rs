@@ -66,7 +66,7 @@ pub async fn held_variable_with(
 pub async fn conditions(client: &Client) -> Result<Vec<v1::ValueCondition>, Failure> {
     let held = env_variable(HELD_VARIABLE).unwrap_or_default();
     let mut fences = held.lines().map(Fence::parse).collect::<Result<Vec<_>, _>>()?;
-    // Scripts and releases before 0.4.0 set only these variables.
+    // A script may set only these variables.
     let name = ["QUORATE_LOCK", "QUORATE_ELECTION", "QUORATE_NAME"].into_iter().find_map(env_variable);
     let unlisted =
         name.zip(env_variable("QUORATE_TOKEN").filter(|token| fences.iter().all(|fence| fence.token != token)));

@@ -36,15 +36,10 @@ impl Client {
 
     /// Sets a durable value that can have a `ttl` or a `lease_id`. The request id is filled in here.
     ///
-    /// As [`put_value_if`](Self::put_value_if), with one more reason: `LEASE_NOT_FOUND`. An agent before 0.4.0 stores the value
-    /// without expiry: then the error is [`Error::Unsupported`].
+    /// As [`put_value_if`](Self::put_value_if), with one more reason: `LEASE_NOT_FOUND`.
     pub async fn put_value_with(&self, request: v1::PutValueRequest) -> Result<v1::PutValueResponse, Error> {
         let message = v1::PutValueRequest { request_id: request_id(), ..request };
-        let response = self.unary_with(|a| a.put_value(&message)).await?;
-        if response.lease_id == 0 && (message.ttl.is_some() || message.lease_id != 0) {
-            return Err(Error::Unsupported("the value was stored without expiry"));
-        }
-        Ok(response)
+        self.unary_with(|a| a.put_value(&message)).await
     }
 
     /// Deletes a durable value; the answer says whether there was one.
@@ -112,7 +107,7 @@ impl Client {
 /// Returns a transaction without edits. Its condition is that a value does not exist, or was last changed in another period.
 ///
 /// Periods count from 1970 in UTC. For clocks that differ, a period begins a tenth early (30 s at most), and the last change must be
-/// a tenth of a period old (1 min at most). A cluster with agents before 0.4.0 counts the period from the last change instead.
+/// a tenth of a period old (1 min at most).
 pub fn new_period(path: &str, period: Duration) -> v1::ChangeValuesRequest {
     let older_than = Condition::OlderThan(to_wire(period - (period / 10).min(Duration::from_secs(60))));
     let period = (!period.is_zero()).then(|| to_wire(period));

@@ -2,8 +2,6 @@
 
 use quorate_proto::v1;
 
-use crate::error::Error;
-
 /// The paths of values with a prefix, optionally between two bounds. Paths are in the order of their UTF-8 bytes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ValueRange {
@@ -35,10 +33,6 @@ impl ValueRange {
     pub fn end(self, path: impl Into<String>) -> Self {
         Self { end: path.into(), ..self }
     }
-
-    pub(super) fn is_within_bounds(&self, path: &str) -> bool {
-        self.start.as_str() <= path && (self.end.is_empty() || path < self.end.as_str())
-    }
 }
 
 /// Options of a read of values.
@@ -56,7 +50,7 @@ impl ReadOptions {
     }
 
     /// Reads the values as they were at this revision; 0 for the current one. The read fails with `REVISION_COMPACTED` if the history
-    /// no longer has it, and with [`Error::Unsupported`] at an agent before 0.4.0.
+    /// no longer has it.
     #[must_use]
     pub fn revision(self, revision: u64) -> Self {
         Self { revision, ..self }
@@ -76,13 +70,5 @@ impl ReadOptions {
 
     pub(super) fn consistency(self) -> i32 {
         if self.local { v1::Consistency::Local.into() } else { v1::Consistency::Latest.into() }
-    }
-
-    /// Fails unless a response is of the chosen revision.
-    pub(super) fn check_revision(self, header: Option<&v1::ResponseHeader>) -> Result<(), Error> {
-        if self.revision == 0 || header.is_some_and(|header| header.revision == self.revision) {
-            return Ok(());
-        }
-        Err(Error::Unsupported("the values were not read at the requested revision"))
     }
 }

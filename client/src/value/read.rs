@@ -22,8 +22,7 @@ impl Client {
     pub async fn value_with(&self, path: &str, options: ReadOptions) -> Result<v1::GetValueResponse, Error> {
         let (path, consistency, revision) = (path.to_owned(), options.consistency(), options.revision);
         let message = v1::GetValueRequest { path, consistency, revision, require_quorum: false };
-        let response = self.unary_with(|a| a.get_value(&message)).await?;
-        options.check_revision(response.header.as_ref()).map(|()| response)
+        self.unary_with(|a| a.get_value(&message)).await
     }
 
     /// Returns the values with a prefix, sorted by path, at one revision; all pages as one response.
@@ -41,30 +40,27 @@ impl Client {
 
     /// Like [`values`](Self::values), for a range and with options.
     pub async fn values_in(&self, range: &ValueRange, options: ReadOptions) -> Result<v1::ListValuesResponse, Error> {
-        let response = self.list_all_pages(|a, _, token| page(a, range, options, token)).await?;
-        options.check_revision(response.header.as_ref()).map(|()| response)
+        self.list_all_pages(|a, _, token| page(a, range, options, token)).await
     }
 
     /// Reads the values of a range page by page, for lists that do not fit into memory. Each page has its own deadline.
     ///
-    /// All pages are of one revision. If the cluster no longer has it, the stream ends with `REVISION_COMPACTED`, or before 0.4.0
-    /// with [`Error::Unsupported`].
+    /// All pages are of one revision. If the cluster no longer has it, the stream ends with `REVISION_COMPACTED`.
     pub fn value_pages(
         &self,
         range: &ValueRange,
         options: ReadOptions,
     ) -> impl Stream<Item = Result<v1::ListValuesResponse, Error>> {
         stream::try_unfold(Some((String::new(), options)), move |next| async move {
-            let Some((token, expected)) = next else { return Ok(None) };
+            let Some((token, options)) = next else { return Ok(None) };
             let fetch_page = || self.unary_with(|a| page(a, range, options, token.clone()));
             let page = if token.is_empty() {
                 fetch_page().await
             } else {
                 crate::retry_at_limit(crate::rate_limit::PAGE_TIMEOUT, fetch_page).await
             }?;
-            expected.check_revision(page.header.as_ref())?;
-            let expected = options.revision(page.header.as_ref().map_or(0, |header| header.revision));
-            let next = (!page.next_page_token.is_empty()).then(|| (page.next_page_token.clone(), expected));
+            let options = options.revision(page.header.as_ref().map_or(0, |header| header.revision));
+            let next = (!page.next_page_token.is_empty()).then(|| (page.next_page_token.clone(), options));
             Ok(Some((page, next)))
         })
     }
@@ -81,8 +77,7 @@ impl Client {
         let (consistency, revision) = (options.consistency(), options.revision);
         let message =
             v1::CountValuesRequest { prefix, start_path, end_path, consistency, revision, require_quorum: false };
-        let response = self.unary(message, |a, r| async move { a.values().count_values(r).await }).await?;
-        options.check_revision(response.header.as_ref()).map(|()| response)
+        self.unary(message, |a, r| async move { a.values().count_values(r).await }).await
     }
 
     /// Watches the values with a path prefix, without gaps. See [`Watch`] for what the stream does on its own.
@@ -111,8 +106,5 @@ async fn page(
         page_token,
         require_quorum: false,
     };
-    let mut page = attempt.values().list_values(attempt.request(message)).await?;
-    // Agents before 0.4.0 ignore the bounds.
-    page.get_mut().values.retain(|value| range.is_within_bounds(&value.path));
-    Ok(page)
+    attempt.values().list_values(attempt.request(message)).await
 }

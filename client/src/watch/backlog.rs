@@ -8,24 +8,20 @@ use super::message::{Message, Part};
 pub(super) struct Backlog<M> {
     messages: VecDeque<M>,
     is_complete: bool,
-    is_in_snapshot: bool,
 }
 
 impl<M: Message> Backlog<M> {
     pub(super) fn new() -> Self {
-        Self { messages: VecDeque::new(), is_complete: false, is_in_snapshot: false }
+        Self { messages: VecDeque::new(), is_complete: false }
     }
 
     /// Adds a message, after [`pop`](Self::pop) has returned none. Returns the message if it is complete by itself.
-    pub(super) fn push(&mut self, mut message: M, has_cursor: bool) -> Option<M> {
+    pub(super) fn push(&mut self, message: M, has_cursor: bool) -> Option<M> {
         self.is_complete = match message.part() {
-            Part::Snapshot { first, more } => {
-                // Agents before 0.4.0 do not set `first`.
-                *first |= !self.is_in_snapshot;
-                if *first {
+            Part::Snapshot { first } => {
+                if first {
                     self.messages.clear();
                 }
-                self.is_in_snapshot = more;
                 has_cursor
             }
             Part::Change => has_cursor,

@@ -8,16 +8,15 @@ pub(super) trait Message: Send + 'static {
     fn is_stale(&self) -> bool;
 
     /// Returns the message's role in a snapshot or a transaction.
-    fn part(&mut self) -> Part<'_> {
+    fn part(&self) -> Part {
         Part::Other
     }
 }
 
 /// Role of a message in a snapshot or a transaction of several messages.
-pub(super) enum Part<'a> {
+pub(super) enum Part {
     Snapshot {
-        first: &'a mut bool,
-        more: bool,
+        first: bool,
     },
     Change,
     /// A bookmark, an unknown kind, or a message of a watch that has no transactions.
@@ -31,9 +30,9 @@ macro_rules! messages {
                 self.header.as_ref().is_some_and(|header| header.stale)
             }
 
-            $(fn part(&mut self) -> Part<'_> {
-                match &mut self.message {
-                    Some($kind::Snapshot(snapshot)) => Part::Snapshot { first: &mut snapshot.first, more: snapshot.more },
+            $(fn part(&self) -> Part {
+                match &self.message {
+                    Some($kind::Snapshot(snapshot)) => Part::Snapshot { first: snapshot.first },
                     Some($kind::Bookmark(_)) | None => Part::Other,
                     Some(_) => Part::Change,
                 }
@@ -45,18 +44,4 @@ macro_rules! messages {
 messages! {
     WatchMembershipResponse WatchEventsResponse WatchNamesResponse(Names) WatchValuesResponse(Values) ObserveLeaderResponse
     WatchBarrierResponse WatchSitesResponse WatchRecoveryResponse
-}
-
-/// Removes the values of all other paths, which agents before 0.4.0 send in spite of `exact`. The cursor stays.
-pub(super) fn only_path(mut response: v1::WatchValuesResponse, exact_path: &str) -> v1::WatchValuesResponse {
-    match &mut response.message {
-        Some(Values::Snapshot(snapshot)) => snapshot.values.retain(|value| value.path == exact_path),
-        Some(Values::Put(v1::Value { path, .. }) | Values::Deleted(v1::ValueDeleted { path, .. }))
-            if path != exact_path =>
-        {
-            response.message = Some(Values::Bookmark(v1::Bookmark {}));
-        }
-        _ => {}
-    }
-    response
 }

@@ -136,8 +136,8 @@ impl ValueWatchOptions {
         Self { with_previous, ..self }
     }
 
-    /// Starts with the changes after this revision, instead of a snapshot. With 0, and at agents before 0.4.0, a snapshot comes
-    /// first. A cursor takes precedence.
+    /// Starts with the changes after this revision, instead of a snapshot. With 0, a snapshot comes first. A cursor
+    /// takes precedence.
     #[must_use]
     pub fn after_revision(self, after_revision: u64) -> Self {
         Self { after_revision, ..self }

@@ -5,8 +5,6 @@
 mod calls;
 mod outcomes;
 mod recovery;
-mod released;
-mod released_0_3;
 mod support;
 mod values;
 mod watches;

@@ -1,4 +1,4 @@
-//! Tests of watches and caches of values over streams that break (C4), and of values at agents of earlier releases.
+//! Tests of watches and caches of values over streams that break (C4), of lists, and of streams of calls.
 
 use std::time::Duration;
 
@@ -6,6 +6,7 @@ use futures_util::{StreamExt, TryStreamExt};
 use quorate::v1::{self, watch_values_response::Message};
 use quorate::{Code, Error, ReadOptions, Reason, ValueRange, ValueWatchOptions};
 use tokio::time::timeout;
+use tonic::Status;
 
 use crate::calls::client;
 use crate::support::{MockAgent, MockReply, Step, TIMEOUT, refusal};
@@ -37,9 +38,9 @@ async fn assert_watch(agent: &MockAgent, options: ValueWatchOptions, expected: &
 #[tokio::test]
 async fn c4_broken_snapshots_and_transactions_are_discarded() {
     let agent = MockAgent::start("n1").await;
-    agent.watch_values(vec![send(snapshot("gone", false, true), ""), Step::End]);
+    agent.watch_values(vec![send(snapshot("gone", true, true), ""), Step::End]);
     agent.watch_values(vec![
-        send(snapshot("a", false, true), ""),
+        send(snapshot("a", true, true), ""),
         send(snapshot("b", false, false), "1"),
         send(put("c"), ""),
         Step::End,
@@ -96,39 +97,26 @@ async fn compacted_list_starts_again() {
     let agent = MockAgent::start("n1").await;
     agent.script_replies([MockReply::Normal, MockReply::Refuse(refusal(Code::OutOfRange, "REVISION_COMPACTED", ""))]);
     assert_eq!(client(&[&agent.address]).values("").await.unwrap().values, [value("a"), value("b")]);
-    assert_eq!(agent.calls(), ["ListValues a", "ListValues b"].repeat(2));
+    assert_eq!(agent.calls(), ["ListValues a at 0", "ListValues b at 0"].repeat(2));
 }
 
 #[tokio::test]
-async fn options_that_old_agent_ignores_are_applied_or_reported() {
+async fn later_pages_ask_for_revision_of_first() {
     let agent = MockAgent::start("n1").await;
-    let (client, latest) = (client(&[&agent.address]), ReadOptions::new());
-    assert_eq!(client.values_in(&ValueRange::all().end("b"), latest).await.unwrap().values, [value("a")]);
-    assert!(matches!(client.value_with("a", latest.revision(99)).await, Err(Error::Unsupported(_))));
-    let pages = client.value_pages(&ValueRange::all(), latest).try_collect::<Vec<_>>().await;
-    assert!(matches!(pages, Err(Error::Unsupported(_))), "{pages:?}");
-    let error = client.put_value_with(v1::PutValueRequest { lease_id: 1, ..<_>::default() }).await.unwrap_err();
-    assert!(error.to_string().contains("stored without expiry"), "{error}");
-    agent.watch_values(vec![send(put("a"), ""), send(put("ab"), "1")]);
-    assert_watch(&agent, ValueWatchOptions::new("a").exact(true), &[put("a"), Message::Bookmark(v1::Bookmark {})])
-        .await;
+    let (client, range) = (client(&[&agent.address]), ValueRange::all());
+    client.value_pages(&range, ReadOptions::new()).try_collect::<Vec<_>>().await.unwrap();
+    assert_eq!(agent.calls(), ["ListValues a at 0", "ListValues b at 7"]);
 }
 
 #[tokio::test]
-async fn older_agent_gets_reads_as_single_calls_and_writes_on_streams() {
+async fn only_refusal_of_call_service_leads_to_single_calls() {
     let agent = MockAgent::start("n1").await;
-    let refused = || refusal(Code::InvalidArgument, "BAD_REQUEST", "refused");
-    let written = v1::stream_calls_response::Call::PutValue(v1::PutValueResponse::default());
-    agent.stream_calls(vec![Step::Fail(refused())]);
-    agent.stream_calls(vec![Step::Fail(refused())]);
-    agent.stream_calls(vec![Step::Send(v1::StreamCallsResponse { call: Some(written) })]);
-    agent.script_replies([MockReply::Refuse(refused())]);
+    agent.stream_calls(vec![Step::Fail(refusal(Code::InvalidArgument, "BAD_REQUEST", "refused"))]);
+    agent.stream_calls(vec![Step::Fail(Status::unimplemented("a proxy allows other paths only"))]);
+    agent.stream_calls(vec![Step::End]);
     let client = client(&[&agent.address]);
-    // A bad request shows nothing about the agent.
-    client.value("bad").await.unwrap_err();
-    for _ in 0..2 {
-        assert_eq!(client.value("a").await.unwrap(), None);
-    }
+    assert_eq!(client.value("bad").await.unwrap_err().reason(), Some(&Reason::BadRequest));
+    assert_eq!(client.value("a").await.unwrap(), None);
     client.put_value("a", "1").await.unwrap();
-    assert_eq!(agent.calls(), ["StreamCalls", "GetValue", "StreamCalls", "GetValue", "GetValue", "StreamCalls"]);
+    assert_eq!(agent.calls(), ["StreamCalls", "StreamCalls", "GetValue", "PutValue"]);
 }

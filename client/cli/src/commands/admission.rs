@@ -31,7 +31,7 @@ pub async fn run(mut app: App, action: NodeAction) -> Result<(), Failure> {
         NodeAction::Ca => {
             let certificate = app.client.admission().await?.authority_certificate;
             if certificate.is_empty() {
-                let text = "the leader has not told the certificate: it is fetching the key of the CA, or runs an earlier release";
+                let text = "the leader has not told the certificate: it is fetching the key of the CA";
                 return Err(Failure::NotFound(text.to_owned()));
             }
             Ok(app.out.show(&serde_json::json!({ "certificate": certificate }), |_| certificate.clone())?)

@@ -65,7 +65,7 @@ pub fn verify(mut out: Output, path: &Path) -> Result<(), Failure> {
     let summary = quorate_backup::verify(file).map_err(|error| unusable(path, error))?;
     warn_of_gaps(&out, &summary);
     if summary.value_count.is_none() {
-        // The released key names the effect: a restore of a backup without values keeps the cluster's values.
+        // The key names the effect: a restore of a backup without values keeps the cluster's values.
         out.warn("values_kept", text::NO_VALUES_WARNING);
     }
     let verified = json::VerifiedBackup::from(summary);

@@ -32,11 +32,7 @@ pub async fn run(mut app: App, args: RestoreArgs) -> Result<(), Failure> {
     // reason.
     let mut response = send(&app.client, &file, &args, true).await?;
     match verification {
-        Ok(summary) => {
-            // Agents before 0.4.0 do not set this field.
-            response.values_kept |= summary.value_count.is_none();
-            super::backup::warn_of_gaps(&app.out, &summary);
-        }
+        Ok(summary) => super::backup::warn_of_gaps(&app.out, &summary),
         Err(error @ quorate_backup::Error::Damaged(_)) => return Err(unusable(&args.file, error)),
         Err(_) => {}
     }
@@ -56,8 +52,7 @@ pub async fn run(mut app: App, args: RestoreArgs) -> Result<(), Failure> {
     }
     if !args.dry_run {
         confirm(&history::restore_prompt(&response), args.yes)?;
-        response =
-            v1::RestoreResponse { values_kept: response.values_kept, ..send(&app.client, &file, &args, false).await? };
+        response = send(&app.client, &file, &args, false).await?;
     }
     app.report_with(&json::RestoreOutput::new(&response, !args.dry_run), |_| {
         history::restore_result(&response, !args.dry_run)

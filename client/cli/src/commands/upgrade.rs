@@ -336,7 +336,7 @@ async fn end_maintenance(app: &App, node: &str, limit: Duration) -> Result<(), F
     .map(drop)
 }
 
-/// Repeats a change while it fails for this reason. An agent of 0.2.0 also reports a conflict while it catches up after a restart.
+/// Repeats a change while it fails for this reason.
 async fn retry_on<T>(reason: Reason, limit: Duration, change: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> {
     let start = Instant::now();
     retry_while(POLL_INTERVAL, |error| may_have_reason(error, &reason) && start.elapsed() < limit, change).await

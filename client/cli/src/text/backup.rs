@@ -23,7 +23,7 @@ pub fn disabled_warning(service: &str) -> String {
 }
 
 /// Warning about a backup that does not say whether it has values.
-pub const NO_VALUES_WARNING: &str = "this backup of a release before 0.4.0 has no values, and cannot prove that it is whole; \
+pub const NO_VALUES_WARNING: &str = "this backup of data format 1 or 2 has no values, and cannot prove that it is whole; \
     a restore leaves the existing values alone";
 
 /// The result of `backup --verify`.

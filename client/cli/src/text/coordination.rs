@@ -222,13 +222,11 @@ pub fn barriers<'a>(barriers: impl IntoIterator<Item = &'a v1::Barrier>, paint: 
             Some(past) if past.released => format!("{} passed", past.generation),
             Some(past) => format!("{} broken: {}", past.generation, past.broken),
         };
-        // Agents may omit ids, and agents of earlier releases send no count.
-        let arrived = barrier.arrived_session_ids.len().max(barrier.arrived_count as usize).to_string();
         [
             barrier.path.clone(),
             barrier.generation.to_string(),
             phase.to_owned(),
-            arrived,
+            barrier.arrived_count.to_string(),
             missing_participants(barrier),
             last,
         ]

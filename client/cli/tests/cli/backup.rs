@@ -155,8 +155,9 @@ async fn d3_verify_needs_no_agent_and_rejects_cut_file() {
 }
 
 #[tokio::test]
-async fn d3_released_backup_without_values_warns_before_confirmation() {
+async fn d3_backup_without_values_warns_before_confirmation() {
     let agent = MockAgent::start("n1").await;
+    agent.set_restore_response(v1::RestoreResponse { values_kept: true, ..<_>::default() });
     let temp_file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&temp_file, encode_head(&head("shop"))).unwrap();
     for command in ["backup --verify", "restore"] {

@@ -5,7 +5,6 @@
 mod backup;
 mod commands;
 mod import;
-mod old_agent;
 mod outcomes;
 mod roles;
 mod runner;

@@ -103,7 +103,7 @@ pub fn link(up: bool) -> v1::Link {
 
 pub fn agent(name: &str) -> v1::Agent {
     v1::Agent {
-        version: "0.1.0".to_owned(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
         node_name: name.to_owned(),
         node_id: "00000000-0000-4000-8000-000000000001".to_owned(),
         boot_id: "00000000-0000-4000-8000-000000000002".to_owned(),

@@ -74,6 +74,7 @@ pub struct State {
     applied: Mutex<Vec<v1::ApplyServicesRequest>>,
     backups: Mutex<VecDeque<Vec<Step<v1::BackupResponse>>>>,
     restored: Mutex<Vec<v1::RestoreRequest>>,
+    restore_response: Mutex<v1::RestoreResponse>,
     values: Mutex<VecDeque<Vec<Step<v1::WatchValuesResponse>>>>,
     streams: Mutex<VecDeque<Vec<Step<v1::StreamCallsResponse>>>>,
     puts: Mutex<Vec<v1::PutValueRequest>>,
@@ -169,6 +170,11 @@ impl MockAgent {
     /// Returns the requests of Restore so far, each with its chunks joined.
     pub fn restored(&self) -> Vec<v1::RestoreRequest> {
         self.state.restored.lock().unwrap().clone()
+    }
+
+    /// Sets the response of Restore.
+    pub fn set_restore_response(&self, response: v1::RestoreResponse) {
+        *self.state.restore_response.lock().unwrap() = response;
     }
 
     /// Waits until the mock has received this many calls.

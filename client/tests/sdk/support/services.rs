@@ -189,7 +189,8 @@ impl AdminService for Mock {
             first.chunk.extend(message.chunk);
         }
         self.0.restored.lock().unwrap().push(first);
-        self.unary("Restore", v1::RestoreResponse { header: self.header(), ..Default::default() }).await
+        let response = self.0.restore_response.lock().unwrap().clone();
+        self.unary("Restore", v1::RestoreResponse { header: self.header(), ..response }).await
     }
 
     async fn get_agent(&self, _: Request<v1::GetAgentRequest>) -> Reply<v1::GetAgentResponse> {

@@ -1,4 +1,4 @@
-//! The streams of calls of the mock agent. They are unknown, unless a test scripts one.
+//! The streams of calls of the mock agent. Unless a test scripts one, it refuses them as a proxy may.
 
 use quorate::v1::{self, call_service_server::CallService};
 use tonic::{Request, Status, Streaming};

@@ -1,4 +1,4 @@
-//! The values of the mock agent. Like an agent before 0.4.0, it ignores revisions, bounds and leases.
+//! The values of the mock agent.
 
 use quorate::v1::{self, value_service_server::ValueService};
 use tonic::Request;
@@ -22,15 +22,16 @@ impl ValueService for Mock {
         self.unary("ChangeValues", v1::ChangeValuesResponse::default()).await
     }
 
-    /// Returns two pages, of different revisions.
+    /// Returns two pages of revision 7.
     async fn list_values(&self, request: Request<v1::ListValuesRequest>) -> Reply<v1::ListValuesResponse> {
-        let (path, next, revision) = if request.get_ref().page_token.is_empty() { ("a", "b", 1) } else { ("b", "", 2) };
+        let v1::ListValuesRequest { page_token, revision, .. } = request.into_inner();
+        let (path, next) = if page_token.is_empty() { ("a", "b") } else { ("b", "") };
         let page = v1::ListValuesResponse {
-            header: Some(v1::ResponseHeader { revision, ..<_>::default() }),
+            header: Some(v1::ResponseHeader { revision: 7, ..<_>::default() }),
             values: vec![v1::Value { path: path.to_owned(), ..<_>::default() }],
             next_page_token: next.to_owned(),
         };
-        self.unary(format!("ListValues {path}"), page).await
+        self.unary(format!("ListValues {path} at {revision}"), page).await
     }
 
     async fn watch_values(&self, request: Request<v1::WatchValuesRequest>) -> Reply<Self::WatchValuesStream> {

@@ -4,7 +4,7 @@ use std::collections::btree_map::{BTreeMap, Entry};
 use std::io::Read;
 use std::path::Path;
 
-use quorate::{Code, Error, ValueRange, v1};
+use quorate::{ValueRange, v1};
 
 use crate::app::App;
 use crate::args::values::{ConditionArgs, DeleteArgs, PutArgs, TxnArgs};
@@ -26,7 +26,6 @@ pub async fn put(app: App, args: PutArgs) -> Result<(), Failure> {
     if args.ttl.is_none() && args.lease.is_none() {
         return change(app, conditions, vec![edits::put(args.path, value)]).await;
     }
-    require_leases(&app, args.lease).await?;
     let (ttl, lease_id) = (args.ttl.and_then(|ttl| ttl.try_into().ok()), args.lease.unwrap_or_default());
     let request = v1::PutValueRequest { path: args.path, value, conditions, ttl, lease_id, ..<_>::default() };
     let response = app.client.put_value_with(request).await?;
@@ -75,21 +74,7 @@ pub async fn txn(app: App, args: TxnArgs) -> Result<(), Failure> {
     let mut conditions = held_conditions(&app, args.conditions).await?;
     conditions.extend(args.unchanged);
     conditions.extend(args.if_absent.iter().map(|path| changed_at(path, 0)));
-    require_leases(&app, args.lease).await?;
     change(app, conditions, edits).await
-}
-
-/// Fails at an agent before 0.4.0, which would ignore the lease and store permanent values.
-async fn require_leases(app: &App, lease: Option<u64>) -> Result<(), Error> {
-    let Some(lease) = lease else { return Ok(()) };
-    match app.client.lease(lease).await {
-        Err(Error::Refused(refusal)) if refusal.code == Code::Unimplemented => {
-            Err(Error::Unsupported("nothing was changed, because --lease needs 0.4.0"))
-        }
-        // The request for the change is checked separately, under its own rules.
-        Ok(_) | Err(Error::Refused(_)) => Ok(()),
-        Err(error) => Err(error),
-    }
 }
 
 async fn change(app: App, conditions: Vec<v1::ValueCondition>, edits: Vec<v1::ValueEdit>) -> Result<(), Failure> {

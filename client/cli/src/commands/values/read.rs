@@ -2,7 +2,7 @@
 
 use futures_util::StreamExt;
 use quorate::v1::{self, watch_values_response::Message};
-use quorate::{Error, ReadOptions, ValueWatchOptions};
+use quorate::{ReadOptions, ValueWatchOptions};
 
 use crate::app::App;
 use crate::args::values::{SelectionArgs, WatchArgs};
@@ -42,7 +42,6 @@ pub async fn watch(mut app: App, args: WatchArgs) -> Result<(), Failure> {
         app.out
             .warn("revision", "after revision 0, the watch starts with the current values, not with earlier changes");
     }
-    let skips_snapshot = args.after_revision.is_some_and(|revision| revision > 0);
     let options = ValueWatchOptions::new(args.prefix.unwrap_or_default())
         .exact(args.exact)
         .with_previous(args.previous)
@@ -57,9 +56,6 @@ pub async fn watch(mut app: App, args: WatchArgs) -> Result<(), Failure> {
         let previous = previous.as_ref();
         let line = |event| ValueChange { event, cursor: &cursor, previous: previous.map(Into::into), ..<_>::default() };
         match message {
-            Some(Message::Snapshot(snapshot)) if skips_snapshot && snapshot.reason() == v1::SnapshotReason::Start => {
-                return Err(Error::Unsupported("--after-revision needs 0.4.0").into());
-            }
             Some(Message::Snapshot(snapshot)) => {
                 let reason = Some(enum_name::<v1::SnapshotReason>(snapshot.reason));
                 let values = Some(snapshot.values.iter().map(json::Value::from).collect());
