@@ -7,7 +7,6 @@
 //! {"end":true,"count":2}
 //! ```
 
-mod encoding;
 mod read;
 #[cfg(test)]
 mod tests;
@@ -19,8 +18,7 @@ use base64::engine::general_purpose::STANDARD;
 use quorate::v1;
 use serde::{Deserialize, Serialize};
 
-pub use self::encoding::copy_as_utf8;
-pub use self::read::Reader;
+pub use self::read::{Reader, copy_as_utf8};
 
 /// Maximum size of a value, in bytes.
 pub const MAX_VALUE_BYTES: usize = 1024 * 1024;

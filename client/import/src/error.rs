@@ -27,9 +27,9 @@ pub enum ErrorKind {
     /// The input has too many parts, or its references expand to too many.
     #[error("the configuration has more than {MAX_PARTS} parts, or its references expand too far")]
     TooComplex,
-    /// The bytes are no text in a known encoding.
-    #[error("this is no valid text in {0}: save the file as UTF-8")]
-    Encoding(String),
+    /// The bytes are not text.
+    #[error(transparent)]
+    Encoding(quorate_text::Fault),
     /// The text breaks the syntax of its format.
     #[error("{0}")]
     Syntax(String),

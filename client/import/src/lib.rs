@@ -16,7 +16,6 @@ mod model;
 mod names;
 mod report;
 mod sections;
-mod text;
 mod tree;
 mod write;
 mod xml;
@@ -61,12 +60,12 @@ pub struct Import {
 pub fn import(corosync: Option<Input>, cib: Option<Input>) -> Result<Import, Error> {
     let (mut cluster, mut report) = (model::Cluster::default(), Report::default());
     if let Some(input) = corosync {
-        let root = read(input, sections::parse)?;
+        let root = read(input, quorate_text::decode, sections::parse)?;
         corosync::convert(&root, &mut cluster);
         report.add(input.name, &root);
     }
     if let Some(input) = cib {
-        let root = read(input, xml::parse)?;
+        let root = read(input, quorate_text::decode_xml, xml::parse)?;
         cib::convert(&root, &mut cluster).map_err(|error| error.in_file(input.name))?;
         report.add(input.name, &root);
     }
@@ -76,6 +75,18 @@ pub fn import(corosync: Option<Input>, cib: Option<Input>) -> Result<Import, Err
     Ok(Import { files, report })
 }
 
-fn read(input: Input, parse: fn(&str) -> Result<tree::Element, Error>) -> Result<tree::Element, Error> {
-    text::decode(input.bytes).and_then(|text| parse(&text)).map_err(|error| error.in_file(input.name))
+/// Parses an input. The parser gets `\n` as the only line end.
+fn read(
+    input: Input,
+    decode: fn(&[u8]) -> Result<String, quorate_text::Error>,
+    parse: fn(&str) -> Result<tree::Element, Error>,
+) -> Result<tree::Element, Error> {
+    let text = match input.bytes.len() {
+        ..=MAX_INPUT_BYTES => {
+            decode(input.bytes).map_err(|error| Error::new(error.line, ErrorKind::Encoding(error.fault)))
+        }
+        _ => Err(Error::new(1, ErrorKind::TooLarge)),
+    };
+    text.and_then(|text| parse(&text.replace("\r\n", "\n").replace('\r', "\n")))
+        .map_err(|error| error.in_file(input.name))
 }

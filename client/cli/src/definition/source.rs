@@ -81,11 +81,10 @@ fn list_files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, DefinitionError> {
 pub fn read_text(path: &Path) -> io::Result<String> {
     let mut bytes = Vec::new();
     open(path)?.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)?;
-    match bytes[..] {
-        _ if bytes.len() as u64 > MAX_FILE_BYTES => Err(io::Error::other(format!("more than {MAX_FILE_BYTES} bytes"))),
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [_, 0, ..] => Err(io::Error::other("it is UTF-16: save it as UTF-8")),
-        _ => String::from_utf8(bytes).map_err(|_| io::Error::other("it is not valid UTF-8")),
+    if bytes.len() as u64 > MAX_FILE_BYTES {
+        return Err(io::Error::other(format!("more than {MAX_FILE_BYTES} bytes")));
     }
+    quorate_text::decode(&bytes).map_err(io::Error::other)
 }
 
 #[cfg(test)]

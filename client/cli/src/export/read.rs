@@ -1,7 +1,7 @@
 //! Reads and checks an export, one value at a time.
 
 use std::collections::HashSet;
-use std::io::{BufReader, Read};
+use std::io::{self, BufRead, BufReader, Read, Write};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -10,6 +10,15 @@ use serde_json::de::IoRead;
 use serde_json::{Deserializer, StreamDeserializer};
 
 use super::{FORMAT_VERSION, MAX_VALUE_BYTES, Record};
+
+/// Copies an export in the form that a [`Reader`] takes.
+pub fn copy_as_utf8(source: impl Read, copy: impl Write) -> io::Result<()> {
+    let mut source = BufReader::new(source);
+    if source.fill_buf()?.starts_with(&[0x1f, 0x8b]) {
+        return Err(io::Error::other("the file is compressed: unpack it with gunzip"));
+    }
+    quorate_text::copy(source, copy)
+}
 
 /// A reader of an export in UTF-8. Its errors are texts for the user.
 pub struct Reader<R: Read> {
@@ -48,7 +57,7 @@ impl<R: Read> Reader<R> {
     fn next_record(&mut self) -> Result<Option<Record>, String> {
         self.records.next().transpose().map_err(|error| match error {
             _ if error.is_eof() => format!("the file is cut short at line {}", error.line()),
-            _ if error.is_syntax() => format!("invalid JSON or UTF-8: {error}"),
+            _ if error.is_syntax() => format!("invalid JSON: {error}"),
             _ => error.to_string(),
         })
     }

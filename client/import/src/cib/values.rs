@@ -1,6 +1,6 @@
 //! Pacemaker's notations for booleans, scores, times and roles.
 
-use std::time::Duration;
+pub use quorate_text::pacemaker::duration;
 
 use crate::tree::Mark;
 
@@ -30,29 +30,6 @@ pub fn add_scores(left: i64, right: i64) -> i64 {
         (_, INFINITY) => INFINITY,
         _ => (left + right).clamp(-INFINITY, INFINITY),
     }
-}
-
-/// Parses a time such as `20`, `500ms`, `2min` or `PT1M30S`.
-pub fn duration(text: &str) -> Option<Duration> {
-    let text = text.trim().to_ascii_lowercase();
-    let millis = |text: &str| {
-        let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
-        let factor = match unit.trim() {
-            "ms" | "msec" => 1,
-            "" | "s" | "sec" => 1000,
-            "m" | "min" => 60_000,
-            "h" | "hr" => 3_600_000,
-            _ => return None,
-        };
-        Some(u64::from(number.parse::<u32>().ok()?) * factor)
-    };
-    // Pacemaker also accepts `P10S`.
-    let seconds = || text.strip_prefix('p').filter(|rest| !rest.contains('m'));
-    let total = match text.strip_prefix("pt").or_else(seconds).filter(|rest| !rest.is_empty()) {
-        Some(rest) => rest.split_inclusive(['h', 'm', 's']).try_fold(0, |sum, part| millis(part)?.checked_add(sum)),
-        None => millis(&text),
-    };
-    total.map(Duration::from_millis)
 }
 
 /// The role of a resource.

@@ -10,14 +10,15 @@ fn forms(text: &str) -> Vec<Vec<u8>> {
     vec![
         utf16(&marked, u16::to_le_bytes),
         utf16(&marked, u16::to_be_bytes),
-        utf16(text, u16::to_le_bytes),
         marked.into(),
-        text.chars().map(|c| u8::try_from(c).unwrap()).collect(),
-        text.replace("UTF-8", "ISO-8859-1").chars().map(|c| u8::try_from(c).unwrap()).collect(),
         text.replace('\n', "\r\n").into(),
         text.replace('\n', "\r").into(),
         text.trim_end().into(),
     ]
+}
+
+fn latin1(text: &str) -> Vec<u8> {
+    text.chars().map(|c| u8::try_from(c).unwrap()).collect()
 }
 
 #[test]
@@ -28,6 +29,14 @@ fn encodings_line_ends_and_comments_give_the_same_result() {
     for form in forms(COROSYNC).into_iter().chain([COROSYNC.replace('\n', "\t# a: {\n").into()]) {
         assert_eq!(from_corosync(form), from_corosync(COROSYNC));
     }
+}
+
+#[test]
+fn another_encoding_needs_a_declaration() {
+    assert_eq!(from_cib(latin1(&CIB.replace("UTF-8", "ISO-8859-1"))), from_cib(CIB));
+    assert!(matches!(from_cib(latin1(CIB)).unwrap_err().kind, ErrorKind::Encoding(_)));
+    let error = from_corosync(latin1("totem {\ncluster_name: Köln\n}\n")).unwrap_err();
+    assert_eq!(error.to_string(), "corosync.conf:2: the file is not UTF-8: save it as UTF-8");
 }
 
 #[test]

@@ -209,10 +209,7 @@ pub(super) fn read(path: &Path) -> Result<(Draft, Origins), ConfigError> {
     if bytes.len() > MAX_FILE_BYTES {
         return Err(ConfigError::TooLong { path: path.into(), limit: MAX_FILE_BYTES });
     }
-    let text = String::from_utf8(bytes).map_err(|error| {
-        let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
-        ConfigError::NotText { path: path.into(), line: valid.iter().filter(|&&byte| byte == b'\n').count() + 1 }
-    })?;
+    let text = quorate_text::decode(&bytes).map_err(|error| ConfigError::NotText { path: path.into(), error })?;
     parse(&path.display().to_string(), &text)
 }
 

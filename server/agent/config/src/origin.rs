@@ -24,12 +24,12 @@ pub enum ConfigError {
         limit: usize,
     },
     /// The file is not text.
-    #[error("{}:{line}: the file is not UTF-8", path.display())]
+    #[error("{}:{}: {}", path.display(), error.line, error.fault)]
     NotText {
         /// The file.
         path: PathBuf,
-        /// The first line that is not text, counted from 1.
-        line: usize,
+        /// The line and the cause.
+        error: quorate_text::Error,
     },
     /// The file is not TOML, or has an unknown key or a value of the wrong form.
     #[error("{file}: {message}")]

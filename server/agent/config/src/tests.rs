@@ -534,6 +534,15 @@ fn invalid_utf8_error_names_the_line() {
 }
 
 #[test]
+fn file_may_be_utf16_with_a_byte_order_mark() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("q.toml");
+    let text = "\u{feff}cluster = \"c\"\r\nnode_name = \"n1\"\r\n";
+    fs::write(&path, text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>()).unwrap();
+    assert_eq!(Config::from_file(&path).unwrap().cluster, "c");
+}
+
+#[test]
 fn l1_endless_file_is_refused() {
     let error = Config::from_file(Path::new("/dev/zero")).unwrap_err().to_string();
     assert!(error.contains("/dev/zero") && error.contains("1048576 bytes"), "{error}");

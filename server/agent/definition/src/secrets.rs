@@ -70,19 +70,18 @@ fn read_file(path: &str) -> io::Result<String> {
     }
     let mut bytes = Vec::new();
     File::open(path)?.take(MAX_SECRET_BYTES + 1).read_to_end(&mut bytes)?;
-    decode(&bytes).map(str::to_owned).map_err(io::Error::other)
+    decode(&bytes).map_err(io::Error::other)
 }
 
 /// Removes what editors add: a byte order mark, the last line end, and blank lines at the end.
-fn decode(bytes: &[u8]) -> Result<&str, &'static str> {
+fn decode(bytes: &[u8]) -> Result<String, String> {
     if bytes.len() as u64 > MAX_SECRET_BYTES {
-        return Err("it has more than 16 KiB");
+        return Err("it has more than 16 KiB".into());
     }
-    let text = str::from_utf8(bytes).ok().filter(|text| !text.contains('\0')).ok_or("it is not UTF-8 text")?;
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    let text = quorate_text::decode(bytes).map_err(|error| error.to_string())?;
     let last = text.trim_ascii_end().len();
-    let text = text[last..].find(['\r', '\n']).map_or(text, |spaces| &text[..last + spaces]);
-    if text.is_empty() { Err("it is empty") } else { Ok(text) }
+    let text = text[last..].find(['\r', '\n']).map_or(text.as_str(), |spaces| &text[..last + spaces]);
+    if text.is_empty() { Err("it is empty".into()) } else { Ok(text.into()) }
 }
 
 #[cfg(test)]
@@ -99,7 +98,7 @@ mod tests {
     #[test]
     fn saved_file_gives_the_same_secret_or_an_error() {
         for saved in [" pä\nss ", " pä\nss \n", " pä\nss \r", " pä\nss \n\n \n", "\u{feff} pä\nss \r\n"] {
-            assert_eq!(decode(saved.as_bytes()), Ok(" pä\nss "));
+            assert_eq!(decode(saved.as_bytes()).as_deref(), Ok(" pä\nss "));
         }
         for saved in [&b"\n"[..], b"p\0a\0", b"p\xe4", &vec![b'x'; 16 * 1024 + 1]] {
             assert!(decode(saved).is_err());

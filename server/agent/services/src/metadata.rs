@@ -142,7 +142,9 @@ fn parameter(node: Node<'_, '_>) -> AgentParameter {
 }
 
 fn action(node: Node<'_, '_>) -> AgentAction {
-    let attribute = |name: &str| node.attribute(name).and_then(parse_duration).and_then(|time| time.try_into().ok());
+    let attribute = |name: &str| {
+        node.attribute(name).and_then(quorate_text::pacemaker::duration).and_then(|time| time.try_into().ok())
+    };
     AgentAction {
         name: node.attribute("name").unwrap_or_default().to_owned(),
         timeout: attribute("timeout"),
@@ -153,20 +155,6 @@ fn action(node: Node<'_, '_>) -> AgentAction {
 fn text(node: Node<'_, '_>, tag: &str) -> String {
     let text = node.children().find(|child| child.has_tag_name(tag)).and_then(|child| child.text());
     text.unwrap_or_default().trim().to_owned()
-}
-
-/// Parses a time in the format of resource agents: `20`, `20s`, `500ms`, `2min`.
-fn parse_duration(text: &str) -> Option<Duration> {
-    let text = text.trim();
-    let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
-    let (number, unit) = (text[..digits].parse::<u64>().ok()?, text[digits..].trim());
-    match unit {
-        "" | "s" | "sec" => Some(Duration::from_secs(number)),
-        "ms" | "msec" => Some(Duration::from_millis(number)),
-        "m" | "min" => Some(Duration::from_secs(number.checked_mul(60)?)),
-        "h" | "hr" => Some(Duration::from_secs(number.checked_mul(3600)?)),
-        _ => None,
-    }
 }
 
 #[cfg(test)]
@@ -194,10 +182,6 @@ mod tests {
         };
         assert_eq!(times(&read("test:db", DB).unwrap(), false), expected);
         assert_eq!(read("test:db", "usage: db start|stop"), None);
-        assert_eq!(
-            (parse_duration("20 s"), parse_duration("1500ms"), parse_duration("soon")),
-            (seconds(20), Some(Duration::from_millis(1500)), None)
-        );
     }
 
     #[test]

@@ -154,10 +154,10 @@ impl Source {
 
 /// Reads the first line of a file.
 fn password(path: &Path) -> Result<String, Failure> {
-    let mut text = String::new();
-    let read = files::open(path).and_then(|file| file.take(MAX_PASSWORD_BYTES).read_to_string(&mut text));
+    let mut bytes = Vec::new();
+    let read = files::open(path).and_then(|file| file.take(MAX_PASSWORD_BYTES).read_to_end(&mut bytes));
     read.map_err(|error| files::unusable(path, error))?;
-    let line =
-        text.trim_start_matches('\u{feff}').lines().next().filter(|line| !line.is_empty() && !line.contains('\0'));
-    line.map(str::to_owned).ok_or_else(|| files::unusable(path, "its first line must be the password, in UTF-8"))
+    let text = quorate_text::decode(&bytes).map_err(|error| files::unusable(path, error))?;
+    let line = text.lines().next().filter(|line| !line.is_empty());
+    line.map(str::to_owned).ok_or_else(|| files::unusable(path, "its first line must be the password"))
 }
