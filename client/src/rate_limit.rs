@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use backon::{ConstantBuilder, Retryable};
+use tokio::time::Instant;
 
 use crate::{Error, Reason};
 
@@ -13,16 +14,12 @@ pub(crate) const PAGE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Makes a call, and repeats it for up to `timeout` while it fails with `LIMIT_REACHED`. Such a call has changed nothing.
 ///
 /// Use it for each step of a task that would exceed `requests_per_second`. Listings do that for their later pages.
-pub async fn retry_at_limit<T, F>(timeout: Duration, mut call: impl FnMut() -> F) -> Result<T, Error>
+pub async fn retry_at_limit<T, F>(timeout: Duration, call: impl FnMut() -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<T, Error>>,
 {
     let start = Instant::now();
-    loop {
-        match call().await {
-            Err(error) if error.reason() == Some(&Reason::LimitReached) && start.elapsed() < timeout => {}
-            result => return result,
-        }
-        sleep(RETRY_INTERVAL).await;
-    }
+    call.retry(ConstantBuilder::new().with_delay(RETRY_INTERVAL).without_max_times())
+        .when(|error| error.reason() == Some(&Reason::LimitReached) && start.elapsed() < timeout)
+        .await
 }

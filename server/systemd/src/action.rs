@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeSet, io, time::Duration};
 
-use tokio::time::{Instant, sleep, timeout_at};
+use backon::{ConstantBuilder, Retryable};
+use tokio::time::{Instant, timeout_at};
 
 use crate::{
     cgroup,
@@ -146,13 +147,10 @@ pub(crate) async fn probe(name: &str, needs_proof: bool) -> Result<(), Failure> 
 /// re-execute itself, as it does in an upgrade.
 pub(crate) async fn watch(name: &str, hold: Duration) -> Result<(), Failure> {
     let deadline = Instant::now() + hold;
-    loop {
-        match timeout_at(deadline + RESPONSE_TIMEOUT, watch_until(name, deadline)).await {
-            Ok(Err(failure)) if failure.is_bus_error() && Instant::now() < deadline => sleep(RETRY_DELAY).await,
-            Ok(result) => return result,
-            Err(_) => return Err(Failure::Disconnected),
-        }
-    }
+    let attempts = (|| watch_until(name, deadline))
+        .retry(ConstantBuilder::new().with_delay(RETRY_DELAY).without_max_times())
+        .when(|failure| failure.is_bus_error() && Instant::now() < deadline);
+    timeout_at(deadline + RESPONSE_TIMEOUT, attempts).await.unwrap_or(Err(Failure::Disconnected))
 }
 
 async fn watch_until(name: &str, deadline: Instant) -> Result<(), Failure> {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use backon::{ConstantBuilder, Retryable};
 use quorate::Error;
 
 /// Repeats a call, with a pause, after each error that `can_retry` accepts.
@@ -10,10 +11,5 @@ pub async fn retry_while<T>(
     can_retry: impl Fn(&Error) -> bool,
     call: impl AsyncFn() -> Result<T, Error>,
 ) -> Result<T, Error> {
-    loop {
-        match call().await {
-            Err(error) if can_retry(&error) => tokio::time::sleep(pause).await,
-            result => return result,
-        }
-    }
+    (|| call()).retry(ConstantBuilder::new().with_delay(pause).without_max_times()).when(can_retry).await
 }

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use backon::{ConstantBuilder, Retryable};
 use quorate_agent_api::{ApiError, WatchSlot};
 use quorate_core::values::etcd::KeyRange;
 use quorate_proto::etcd::{
@@ -15,7 +16,6 @@ use quorate_proto::etcd::{
     },
     mvccpb::{KeyValue, event::EventType},
 };
-use tokio::time::sleep;
 use tonic::{Code, Status};
 
 use crate::{
@@ -73,9 +73,8 @@ impl Drop for Place {
         let (call, txn, slot) = (self.call.clone(), withdrawal(&self.name, &own), self.slot.take());
         // An agent that is cut off does this when it is back. The key ends with its lease at the latest.
         tokio::spawn(self.call.caller.stopping.clone().run_until_cancelled_owned(async move {
-            while call.rerun(&txn).await.is_err_and(|error| error.code() == Code::Unavailable) {
-                sleep(RETRY_INTERVAL).await;
-            }
+            let pauses = ConstantBuilder::new().with_delay(RETRY_INTERVAL).without_max_times();
+            let _ = (|| call.rerun(&txn)).retry(pauses).when(|error| error.code() == Code::Unavailable).await;
             drop(slot);
         }));
     }

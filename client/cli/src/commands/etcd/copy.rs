@@ -6,13 +6,14 @@ use std::time::{Duration, Instant};
 
 use prost::Message;
 use quorate::v1::{EtcdKey, EtcdLease, ImportEtcdKeysRequest, ImportEtcdKeysResponse};
-use quorate::{Attempt, Reason, Safety};
+use quorate::{Attempt, Error, Reason, Safety};
 use quorate_proto::etcd::mvccpb::KeyValue;
 
 use super::source::Source;
 use super::spool::Spool;
 use crate::app::App;
 use crate::args::etcd::CopyArgs;
+use crate::commands::retry::retry_while;
 use crate::confirm::confirm;
 use crate::failure::Failure;
 use crate::formatting::{escape, plural};
@@ -178,14 +179,9 @@ async fn send(app: &App, batch: &mut ImportEtcdKeysRequest, has_more: bool) -> R
         async move { attempt.etcd().import_etcd_keys(request).await }
     };
     let deadline = Instant::now() + SPACE_TIMEOUT;
-    let result = loop {
-        match app.client.call(Safety::AtMostOnce, call).await {
-            Err(error) if error.reason() == Some(&Reason::LimitReached) && Instant::now() < deadline => {
-                tokio::time::sleep(SPACE_RETRY_INTERVAL).await;
-            }
-            result => break result,
-        }
-    };
+    let can_retry = |error: &Error| error.reason() == Some(&Reason::LimitReached) && Instant::now() < deadline;
+    let result =
+        retry_while(SPACE_RETRY_INTERVAL, can_retry, async || app.client.call(Safety::AtMostOnce, call).await).await;
     let response = result.map_err(|error| match batch.expected_revision {
         0 => Failure::Call(error),
         _ => Failure::Partial { done: INTERRUPTED.into(), error },
