@@ -7,12 +7,10 @@ use std::os::fd::AsFd;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 
-use tempfile::Builder;
+use quorate_atomic_file::{Draft, MODE};
 
 use crate::failure::Failure;
 use crate::signals::Signals;
-
-const OWNER_ONLY_MODE: u32 = 0o600;
 
 /// Whether a path stands for standard input or output.
 pub fn is_stdio(path: &Path) -> bool {
@@ -35,7 +33,7 @@ pub fn private_stdout() -> io::Result<File> {
     let file = File::from(io::stdout().as_fd().try_clone_to_owned()?);
     if file.metadata().is_ok_and(|metadata| metadata.is_file() && metadata.len() == 0) {
         // The file may belong to another user, who has then chosen its mode.
-        let _ = file.set_permissions(Permissions::from_mode(OWNER_ONLY_MODE));
+        let _ = file.set_permissions(Permissions::from_mode(MODE));
     }
     Ok(file)
 }
@@ -89,23 +87,11 @@ async fn write_and_rename<T>(
     overwrite: bool,
     fill: impl AsyncFnOnce(&File) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
-    let mut prefix = path.file_name().ok_or_else(|| io::Error::other("this is not the name of a file"))?.to_owned();
-    prefix.push(".");
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let mode = Permissions::from_mode(OWNER_ONLY_MODE);
-    let temp_file = Builder::new().prefix(&prefix).suffix(".part").permissions(mode).tempfile_in(folder)?;
-    let result = fill(temp_file.as_file()).await?;
-    temp_file.as_file().sync_all()?;
+    let draft = Draft::of(path)?;
+    let result = fill(draft.file()).await?;
     // Without `overwrite`, a file that was made meanwhile stays.
-    let renamed = if overwrite { temp_file.persist(path) } else { temp_file.persist_noclobber(path) };
-    renamed.map_err(|failed| failed.error)?;
-    // Some folders cannot be read, and some file systems cannot sync one.
-    match File::open(folder).and_then(|folder| folder.sync_all()) {
-        Err(error) if !matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::InvalidInput) => {
-            Err(error.into())
-        }
-        _ => Ok(result),
-    }
+    draft.commit(overwrite)?;
+    Ok(result)
 }
 
 /// Returns the failure for a file that cannot be used.

@@ -1,12 +1,12 @@
 //! Atomic writes of small files. They also work on a full disk, because each folder reserves some space.
 
 use std::{
-    fs::{self, OpenOptions},
-    io::{self, Write as _},
-    os::unix::fs::OpenOptionsExt as _,
+    fs, io,
     path::{Path, PathBuf},
     sync::Mutex,
 };
+
+use quorate_atomic_file::{replace_unsynced, spare_path};
 
 /// Name of the file that reserves the space.
 const RESERVE_FILE: &str = "reserve";
@@ -22,10 +22,10 @@ const FILES_PER_RUN: usize = 5;
 /// # Errors
 /// File system errors.
 pub fn write_atomically(path: &Path, content: &[u8]) -> io::Result<()> {
-    match try_write(path, content) {
+    match replace_unsynced(path, content) {
         Err(error) if is_full(&error) && write_through_spare_file(path, content).is_ok() => Ok(()),
         Err(error) if is_full(&error) && fs::remove_file(path.with_file_name(RESERVE_FILE)).is_ok() => {
-            try_write(path, content)
+            replace_unsynced(path, content)
         }
         result => result,
     }
@@ -49,7 +49,9 @@ pub fn create_spares(folder: &Path) -> io::Result<()> {
     static CREATION: Mutex<()> = Mutex::new(());
     let _guard = CREATION.lock();
     spare_folders(folder).try_for_each(fs::create_dir_all)?;
-    spare_files(folder).filter(|spare| !spare.exists()).try_for_each(|spare| try_write(&spare, &[0; RESERVE_BYTES]))
+    spare_files(folder)
+        .filter(|spare| !spare.exists())
+        .try_for_each(|spare| replace_unsynced(&spare, &[0; RESERVE_BYTES]))
 }
 
 /// Creates the folder of an instance. On a full disk, takes a spare one.
@@ -72,29 +74,9 @@ fn spare_folders(folder: &Path) -> impl Iterator<Item = PathBuf> {
 }
 
 fn write_through_spare_file(path: &Path, content: &[u8]) -> io::Result<()> {
-    let new = temporary_path(path);
     let mut spares = path.parent().into_iter().flat_map(spare_files);
-    spares.find(|spare| fs::rename(spare, &new).is_ok()).ok_or(io::ErrorKind::StorageFull)?;
-    let mut file = OpenOptions::new().write(true).open(&new)?;
-    file.write_all(content)?;
-    file.set_len(content.len() as u64)?;
-    fs::rename(&new, path)
-}
-
-fn temporary_path(path: &Path) -> PathBuf {
-    let mut name = path.file_name().unwrap_or_default().to_owned();
-    name.push(".new");
-    path.with_file_name(name)
-}
-
-fn try_write(path: &Path, content: &[u8]) -> io::Result<()> {
-    let new = temporary_path(path);
-    let mut file = OpenOptions::new().create(true).write(true).truncate(true).mode(0o600).open(&new)?;
-    let result = file.write_all(content).and_then(|()| fs::rename(&new, path));
-    if result.is_err() {
-        let _ = fs::remove_file(&new);
-    }
-    result
+    spares.find(|spare| fs::rename(spare, spare_path(path)).is_ok()).ok_or(io::ErrorKind::StorageFull)?;
+    replace_unsynced(path, content)
 }
 
 fn is_full(error: &io::Error) -> bool {

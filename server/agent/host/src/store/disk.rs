@@ -1,13 +1,13 @@
 //! Durable file operations: a change that has returned without an error survives a power loss.
 
 use std::{
-    fs::{DirBuilder, OpenOptions, rename},
-    io::{self, Write},
-    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
+    fs::{DirBuilder, rename},
+    io,
+    os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
 };
 
-use quorate_atomic_file::MODE;
+use quorate_atomic_file::{spare_path, write_spare};
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 
 use super::error::StoreError;
@@ -25,19 +25,15 @@ pub(super) fn make_folder(dir: &Path) -> Result<(), StoreError> {
 
 /// Replaces the content of `dir/name` atomically, and makes it durable.
 pub fn replace(dir: &Path, name: &str, bytes: &[u8]) -> Result<(), StoreError> {
-    let spare = dir.join(format!("{name}.tmp"));
     let target = dir.join(name);
-    overwrite(&spare, bytes).map_err(io_error("write", &spare))?;
-    rename(&spare, &target).map_err(io_error("replace", &target))?;
-    sync_folder(dir)
+    quorate_atomic_file::replace(&target, bytes).map_err(io_error("write", &target))
 }
 
 /// Replaces a file that must be writable on a full disk too. The old content stays in a spare file, whose space the next
 /// write reuses.
 pub(super) fn exchange(dir: &Path, name: &str, bytes: &[u8]) -> Result<(), StoreError> {
-    let spare = dir.join(format!("{name}.tmp"));
     let target = dir.join(name);
-    overwrite(&spare, bytes).map_err(io_error("write", &spare))?;
+    let spare = prepare(&target, bytes)?;
     // At first there is nothing to exchange, and some file systems cannot.
     let result = renameat_with(CWD, &spare, CWD, &target, RenameFlags::EXCHANGE);
     result.or_else(|_| rename(&spare, &target)).map_err(io_error("replace", &target))?;
@@ -46,8 +42,7 @@ pub(super) fn exchange(dir: &Path, name: &str, bytes: &[u8]) -> Result<(), Store
 
 /// Tests whether the disk will accept the next [`exchange`].
 pub(super) fn check_writable(dir: &Path, name: &str) -> Result<(), StoreError> {
-    let spare = dir.join(format!("{name}.tmp"));
-    overwrite(&spare, &[0]).map_err(io_error("write", &spare))
+    prepare(&dir.join(name), &[0]).map(drop)
 }
 
 /// Makes the names in a folder durable.
@@ -55,12 +50,11 @@ fn sync_folder(dir: &Path) -> Result<(), StoreError> {
     quorate_atomic_file::sync_folder(dir).map_err(io_error("make durable", dir))
 }
 
-/// Creates a file, or overwrites it in place.
-fn overwrite(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let mut file = OpenOptions::new().write(true).create(true).truncate(false).mode(MODE).open(path)?;
-    file.write_all(bytes)?;
-    file.set_len(bytes.len() as u64)?;
-    file.sync_all()
+/// Writes the next content of a file durably, and returns where it is.
+fn prepare(target: &Path, bytes: &[u8]) -> Result<PathBuf, StoreError> {
+    let spare = spare_path(target);
+    write_spare(target, bytes).and_then(|file| file.sync_all()).map_err(io_error("write", &spare))?;
+    Ok(spare)
 }
 
 /// Returns a function that builds the error for a failed `action` on `path`.
