@@ -49,9 +49,7 @@ pub fn to_toml(services: impl IntoIterator<Item = (String, Definition)>) -> Resu
 
 /// Parses TOML. `source` names the input in errors.
 pub fn from_toml(source: &str, text: &str) -> Result<BTreeMap<String, Definition>, DefinitionError> {
-    let file: Result<form::File, _> = toml::from_str(text);
-    let form::File { mut services, tickets, groups, .. } =
-        file.map_err(|error| parse_error::describe(source, text, &error))?;
+    let form::File { mut services, tickets, groups, .. } = parse_error::parse(source, text)?;
     for (name, members) in groups {
         group::link(&members, &mut services).map_err(|error| format!("{source}: group {name:?}: {error}"))?;
     }

@@ -3,13 +3,12 @@
 use quorate::v1;
 
 use super::form::{Device, FencingOptions, File};
-use super::parse_error::describe;
+use super::parse_error::parse;
 use super::table::{Convert, span};
 
 /// Adds the tables of a file to a configuration.
 pub(super) fn add(config: &mut Option<v1::FencingConfig>, source: &str, text: &str) -> Result<(), String> {
-    let File { fencing, fencing_levels, fencing_options, .. } =
-        toml::from_str(text).map_err(|error| describe(source, text, &error))?;
+    let File { fencing, fencing_levels, fencing_options, .. } = parse(source, text)?;
     if fencing.is_none() && fencing_levels.is_empty() && fencing_options.is_none() {
         return Ok(());
     }

@@ -1,32 +1,44 @@
 //! Error messages for TOML input: the error, its location, and a suggestion for a misspelled key.
 
-use toml::de::Error;
+use serde_path_to_error::{Path, Segment};
+use toml::de::{Deserializer, Error};
 
+use super::form::File;
 use crate::formatting::line_number;
 
 /// Minimum similarity, from 0 to 1, for a name to count as a misspelling of another name.
 const MIN_SIMILARITY: f64 = 0.6;
 
-/// Formats the error and its location on one line. For an unknown key, suggests the most similar key.
-pub fn describe(source: &str, text: &str, error: &Error) -> String {
-    let location = match error.span() {
-        Some(span) => format!("{source}:{}", line_number(text, span.start)),
-        None => source.to_owned(),
+/// Parses a file. An error is one line, with its location. For an unknown key, it suggests the most similar key.
+pub(super) fn parse(source: &str, text: &str) -> Result<File, String> {
+    let locate = |error: &Error, message: String| {
+        let line = error.span().map(|span| format!(":{}", line_number(text, span.start))).unwrap_or_default();
+        format!("{source}{line}: {}", message.trim().replace('\n', ", "))
     };
-    let message = error.message().trim().replace('\n', ", ");
-    match parse_unknown_key(&message) {
-        Some((key, allowed)) => format!("{location}: {}", unknown_key_message(&key, &allowed)),
-        None => match error.span().and_then(|span| key_before(text.get(..span.start)?)) {
-            Some(key) => format!("{location}: {key}: {}", with_example(key, &message)),
-            None => format!("{location}: {message}"),
-        },
-    }
+    let document = Deserializer::parse(text).map_err(|error| {
+        let key = error.span().and_then(|span| key_before(text.get(..span.start)?));
+        locate(&error, key.map(|key| format!("{key}: ")).unwrap_or_default() + error.message())
+    })?;
+    serde_path_to_error::deserialize(document)
+        .map_err(|error| locate(error.inner(), describe(error.path(), error.inner().message())))
 }
 
-/// Returns the key whose value follows this text.
+/// Returns the key whose value follows this text. An error of syntax has no path.
 fn key_before(text: &str) -> Option<&str> {
     let key = text.trim_end().strip_suffix('=')?.trim_end();
     key.rsplit(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '_' | '-')).next().filter(|key| !key.is_empty())
+}
+
+fn describe(path: &Path, message: &str) -> String {
+    match path.iter().next_back() {
+        None => message.to_owned(),
+        // Only the message has the allowed keys. They follow the unknown one, in backticks.
+        Some(Segment::Map { key }) => match message.strip_prefix(&format!("unknown field `{key}`")) {
+            Some(rest) => unknown_key_message(key, &rest.split('`').skip(1).step_by(2).collect::<Vec<_>>()),
+            None => format!("{path}: {}", with_example(key, message)),
+        },
+        Some(_) => format!("{path}: {message}"),
+    }
 }
 
 /// Replaces serde's names of types with those of TOML.
@@ -49,20 +61,12 @@ pub fn most_similar<'a>(input: &str, names: impl IntoIterator<Item = &'a str>) -
     (best.0 >= MIN_SIMILARITY).then_some(best.1)
 }
 
-fn unknown_key_message(key: &str, allowed: &[String]) -> String {
+fn unknown_key_message(key: &str, allowed: &[&str]) -> String {
     let all = allowed.join(", ");
-    match most_similar(key, allowed.iter().map(String::as_str)) {
+    match most_similar(key, allowed.iter().copied()) {
         Some(suggestion) => format!("unknown key `{key}`: did you mean `{suggestion}`? Allowed here: {all}"),
         None => format!("unknown key `{key}`; allowed here: {all}"),
     }
-}
-
-/// Parses serde's message for an unknown key. The message has the key, then the allowed keys, all in backticks.
-fn parse_unknown_key(message: &str) -> Option<(String, Vec<String>)> {
-    let rest = message.strip_prefix("unknown field `")?;
-    let (key, rest) = rest.split_once('`')?;
-    let allowed = rest.split('`').skip(1).step_by(2).map(str::to_owned).collect();
-    Some((key.to_owned(), allowed))
 }
 
 #[cfg(test)]
@@ -94,6 +98,8 @@ mod tests {
     fn other_errors_have_line_number() {
         for (text, line, part) in [
             ("[services.web]\ngrace = \"5parsecs\"\n", 2, "not a duration"),
+            ("[services.web]\ngrace = 5s\n", 2, " grace: "),
+            ("[services.web]\nplacement = { preferred = ['a', 1] }", 2, "services.web.placement.preferred[1]: "),
             ("[services.web]\ngrace = 5\n", 2, "a duration, as in \"500ms\""),
             ("[services.web]\nwithout_quorum = \"panic\"\n", 2, "carry-on"),
             ("[services.web]\nlog = { bytes = \"many\" }\n", 2, "bytes"),
