@@ -18,6 +18,7 @@ use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 
 use futures_util::future::OptionFuture;
+use procfs_core::{FromRead as _, process::Stat};
 use rustix::process::{Pid, Signal, WaitOptions, getpid, getppid, kill_process, kill_process_group, wait, waitpid};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -201,14 +202,11 @@ pub fn running_children() -> Vec<Pid> {
 }
 
 fn children() -> Vec<Pid> {
-    let own_pid = getpid().to_string();
+    let own_pid = getpid().as_raw_pid();
     let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
     let child = |entry: std::fs::DirEntry| {
         let pid = entry.file_name().to_str()?.parse().ok().and_then(Pid::from_raw)?;
-        let stat = std::fs::read_to_string(entry.path().join("stat")).ok()?;
-        // The process name, which precedes the parent's id, may contain any characters.
-        let parent = stat.rsplit_once(") ")?.1.split(' ').nth(1)?;
-        (parent == own_pid).then_some(pid)
+        (Stat::from_file(entry.path().join("stat")).ok()?.ppid == own_pid).then_some(pid)
     };
     entries.filter_map(child).collect()
 }

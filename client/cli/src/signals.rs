@@ -4,6 +4,7 @@ use std::io;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 
+use procfs_core::{FromRead as _, process::Stat};
 use rustix::process::Signal;
 use tokio::signal::unix::{Signal as SignalStream, SignalKind, signal};
 
@@ -29,9 +30,7 @@ pub fn prevent_stops() -> io::Result<()> {
 
 /// Returns whether this process ignores a signal. Installing a handler would undo that, also for child commands.
 fn is_ignored(signal: Signal) -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
-    mask.is_some_and(|mask| mask & (1 << (signal.as_raw() - 1)) != 0)
+    Stat::from_file("/proc/self/stat").is_ok_and(|stat| stat.sigignore & (1 << (signal.as_raw() - 1)) != 0)
 }
 
 /// The signals that ask this program to end.

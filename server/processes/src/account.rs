@@ -25,11 +25,6 @@ pub(crate) struct Account {
 impl Account {
     /// Returns the account of a user, with the user's own group unless another group is named.
     pub(crate) fn of(user_name: Option<&str>, group_name: Option<&str>) -> Result<Self, Refusal> {
-        let read = |path: &str| {
-            fs::read(path)
-                .map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
-                .map_err(|error| Refusal::System(format!("{path}: {error}")))
-        };
         let mut account = Self::default();
         if let Some(name) = user_name {
             account = find_user(&read("/etc/passwd")?, name).ok_or_else(|| Refusal::UnknownUser(name.to_owned()))?;
@@ -53,16 +48,21 @@ impl Account {
     }
 }
 
+fn read(path: &str) -> Result<String, Refusal> {
+    let bytes = fs::read(path).map_err(|error| Refusal::System(format!("{path}: {error}")))?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
 /// `name:password:uid:gid:comment:home:shell`
 fn find_user(passwd: &str, name: &str) -> Option<Account> {
-    let fields = find_fields(passwd, name)?;
+    let fields = find_fields(passwd, 0, name)?;
     let (user, group) = (fields.get(2)?.parse().ok()?, fields.get(3)?.parse().ok()?);
     Some(Account { user: Some(user), group: Some(group), home: fields.get(5).map(PathBuf::from), groups: Vec::new() })
 }
 
 /// `name:password:gid:members`
 fn find_group(groups: &str, name: &str) -> Option<u32> {
-    find_fields(groups, name)?.get(2)?.parse().ok()
+    find_fields(groups, 0, name)?.get(2)?.parse().ok()
 }
 
 /// Returns the groups that list a user as a member.
@@ -75,14 +75,21 @@ fn groups_of(groups: &str, user: &str) -> Vec<u32> {
     groups.lines().filter(|line| !line.trim_start().starts_with('#')).filter_map(id).collect()
 }
 
-fn find_fields<'a>(file: &'a str, name: &str) -> Option<Vec<&'a str>> {
-    file.lines().map(|line| line.split(':').collect::<Vec<_>>()).find(|fields| fields.first() == Some(&name))
+/// Returns the fields of the first line that has this value in a column.
+fn find_fields<'a>(file: &'a str, column: usize, value: &str) -> Option<Vec<&'a str>> {
+    file.lines().map(|line| line.split(':').collect::<Vec<_>>()).find(|fields| fields.get(column) == Some(&value))
 }
 
 /// Returns the id of a local user.
 #[must_use]
 pub fn user_id(name: &str) -> Option<u32> {
     Account::of(Some(name), None).ok()?.user
+}
+
+/// Returns the name of a local user.
+#[must_use]
+pub fn user_name(id: u32) -> Option<String> {
+    Some(find_fields(&read("/etc/passwd").ok()?, 2, &id.to_string())?[0].to_owned())
 }
 
 /// Returns an explanation if a user cannot reach the contents of a folder because an ancestor denies access. All users
@@ -120,5 +127,10 @@ mod tests {
         assert_eq!(find_group("a:x:1:\nweb:x:34:web,root\n", "web"), Some(34));
         assert_eq!(groups_of("a:x:1:webs\nb:x:2:root,web\n#c:x:3:web\nweb:x:4:\n", "web"), [2]);
         assert_eq!(find_group("broken\n", "broken"), None);
+    }
+
+    #[test]
+    fn user_is_found_by_name_and_by_id() {
+        assert_eq!((user_id("root"), user_name(0).as_deref(), user_name(u32::MAX)), (Some(0), Some("root"), None));
     }
 }

@@ -3,8 +3,9 @@
 //! A daemon may overwrite its environment, as for a process title. So the run is also in the soft limit of file locks, which every
 //! descendant inherits and Linux does not enforce.
 
-use std::fs;
+use std::ffi::OsStr;
 
+use procfs::process::{LimitValue, Process};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::launch::{RUN_VARIABLE, RunId};
@@ -21,8 +22,9 @@ pub(crate) fn set(run: RunId) {
 
 /// Returns whether a process has a mark of this run. Only root can read the environment of other users' processes.
 pub(crate) fn is_marked(pid: i32, run: RunId) -> bool {
-    let (variable, limit) = (format!("{RUN_VARIABLE}={run}"), lock_limit(run).to_string());
-    fs::read(format!("/proc/{pid}/environ"))
-        .is_ok_and(|environment| environment.split(|byte| *byte == 0).any(|entry| entry == variable.as_bytes()))
-        || fs::read_to_string(format!("/proc/{pid}/limits")).is_ok_and(|limits| limits.contains(&limit))
+    let Ok(process) = Process::new(pid) else { return false };
+    let variable = process.environ().ok().and_then(|mut environment| environment.remove(OsStr::new(RUN_VARIABLE)));
+    let limit = || process.limits().map(|limits| limits.max_file_locks.soft_limit);
+    variable.is_some_and(|value| value == *run.to_string())
+        || matches!(limit(), Ok(LimitValue::Value(limit)) if limit == lock_limit(run))
 }

@@ -2,10 +2,11 @@
 
 use std::{
     ffi::OsStr,
-    fs,
     os::unix::{ffi::OsStrExt as _, fs::MetadataExt as _},
     path::{Path, PathBuf},
 };
+
+use procfs::process::Process;
 
 use crate::{
     launch::RunId,
@@ -40,17 +41,12 @@ pub(crate) fn file_id(path: &Path) -> Option<(u64, u64)> {
 }
 
 fn read_runner(process: ProcessId) -> Option<(PathBuf, RunId)> {
-    let entry = PathBuf::from(format!("/proc/{}", process.pid));
-    fs::read_to_string(entry.join("comm")).ok().filter(|name| name.trim_end() == RUNNER_NAME)?;
+    let process = Process::new(process.pid).ok()?;
+    process.stat().ok().filter(|stat| stat.comm == RUNNER_NAME)?;
     // Any user can give a process this name. The owner of the `/proc` entry does not show the user, since it is root
     // for a setuid program.
-    let status = fs::read_to_string(entry.join("status")).ok()?;
-    let user =
-        status.lines().find_map(|line| line.strip_prefix("Uid:")?.split_whitespace().next()?.parse::<u32>().ok());
-    user.filter(|user| *user == rustix::process::getuid().as_raw())?;
-    let environment = fs::read(entry.join("environ")).ok()?;
-    let variable = |name: &str| {
-        environment.split(|byte| *byte == 0).find_map(|pair| pair.strip_prefix(name.as_bytes())?.strip_prefix(b"="))
-    };
-    Some((OsStr::from_bytes(variable(FOLDER_VARIABLE)?).into(), serde_json::from_slice(variable(ID_VARIABLE)?).ok()?))
+    process.status().ok().filter(|status| status.ruid == rustix::process::getuid().as_raw())?;
+    let environment = process.environ().ok()?;
+    let variable = |name: &str| environment.get(OsStr::new(name));
+    Some((variable(FOLDER_VARIABLE)?.into(), serde_json::from_slice(variable(ID_VARIABLE)?.as_bytes()).ok()?))
 }

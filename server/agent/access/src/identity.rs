@@ -158,7 +158,7 @@ fn connection_credentials(gate: &Gate, socket: &SocketInfo) -> Credentials {
     let certificate = socket.certificate.as_deref().filter(|_| gate.options.api_tls != ApiTrust::OwnAuthority);
     certificate.inspect(|certificate| expiry::check_certificate(gate, certificate));
     let names = certificate.into_iter().flat_map(quorate_tls::identities);
-    let users = uid.and_then(local_user::name).into_iter().chain(uid.map(|uid| uid.to_string()));
+    let users = uid.and_then(quorate_processes::user_name).into_iter().chain(uid.map(|uid| uid.to_string()));
     Credentials {
         shows: names.chain(users.map(|user| format!("os:{user}"))).map(Arc::from).collect(),
         address: address.into(),

@@ -4,11 +4,11 @@
 //! searches `/proc/net/tcp`, which lists all sockets. Only an established socket counts: a closed one shows uid 0.
 
 use std::{
-    fs,
     io::{self, Read},
     net::{IpAddr, SocketAddr},
 };
 
+use procfs::net::{TcpNetEntry, TcpState, tcp, tcp6};
 use socket2::{Domain, Protocol, Socket, Type};
 
 const AF_NETLINK: i32 = 16;
@@ -20,15 +20,12 @@ const ESTABLISHED: u8 = 1;
 
 /// Returns the uid of the client; none if the client is not on this machine, or has closed the connection.
 pub(super) fn uid(client: SocketAddr, server: SocketAddr) -> Option<u32> {
-    let [client, server] = [client, server].map(|end| SocketAddr::new(end.ip().to_canonical(), end.port()));
+    let [client, server] = [client, server].map(canonical);
     query_sock_diag(client, server).unwrap_or_else(|_| search_proc(client, server))
 }
 
-/// Looks up the name of a user in `/etc/passwd`.
-pub(super) fn name(uid: u32) -> Option<String> {
-    let (file, uid) = (fs::read("/etc/passwd").ok()?, uid.to_string());
-    let users = String::from_utf8_lossy(&file);
-    users.lines().find(|line| line.split(':').nth(2) == Some(&uid))?.split(':').next().map(str::to_owned)
+fn canonical(address: SocketAddr) -> SocketAddr {
+    SocketAddr::new(address.ip().to_canonical(), address.port())
 }
 
 fn octets(ip: IpAddr) -> Vec<u8> {
@@ -68,20 +65,12 @@ fn query_sock_diag(client: SocketAddr, server: SocketAddr) -> io::Result<Option<
 }
 
 fn search_proc(client: SocketAddr, server: SocketAddr) -> Option<u32> {
-    [("/proc/net/tcp", false), ("/proc/net/tcp6", true)].into_iter().find_map(|(file, is_v6)| {
-        let [client, server] = [client, server].map(|end| {
-            let ip = match end.ip() {
-                IpAddr::V4(ip) if is_v6 => ip.to_ipv6_mapped().into(),
-                ip => ip,
-            };
-            let hex_groups: Vec<_> =
-                octets(ip).as_chunks().0.iter().map(|word| format!("{:08X}", u32::from_ne_bytes(*word))).collect();
-            format!("{}:{:04X}", hex_groups.concat(), end.port())
-        });
-        let (table, pattern) = (fs::read_to_string(file).ok()?, format!(": {client} {server} {ESTABLISHED:02X} "));
-        let fields: Vec<_> = table.lines().find(|line| line.contains(&pattern))?.split_whitespace().collect();
-        fields.get(7).filter(|_| fields.get(9) != Some(&"0"))?.parse().ok()
-    })
+    let is_client = |socket: &TcpNetEntry| {
+        socket.state == TcpState::Established
+            && [socket.local_address, socket.remote_address].map(canonical) == [client, server]
+    };
+    let socket = [tcp, tcp6].into_iter().flat_map(|table| table().unwrap_or_default()).find(is_client)?;
+    (socket.inode != 0).then_some(socket.uid)
 }
 
 #[cfg(test)]

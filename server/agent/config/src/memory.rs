@@ -2,6 +2,8 @@
 
 use std::{fs, path::Path, sync::LazyLock};
 
+use procfs::{ProcessCGroup, process::Process};
+
 use super::Config;
 
 const MIB: usize = 1024 * 1024;
@@ -20,7 +22,8 @@ impl Config {
 /// Returns the memory limit of this process in bytes, which is very large if it has none.
 #[must_use]
 pub fn memory_limit() -> usize {
-    lowest_limit(&fs::read_to_string("/proc/self/cgroup").unwrap_or_default(), Path::new("/sys/fs/cgroup"))
+    let groups = Process::myself().and_then(|process| process.cgroups());
+    lowest_limit(&groups.map(|groups| groups.0).unwrap_or_default(), Path::new("/sys/fs/cgroup"))
 }
 
 /// Returns the maximum size of a response to a client of etcd, in bytes. An agent holds a few copies of a response.
@@ -31,19 +34,21 @@ pub fn max_response_bytes() -> usize {
 }
 
 /// Returns the lowest limit of the process's control group and those above it, in version 1 or 2.
-fn lowest_limit(groups: &str, root: &Path) -> usize {
-    let of_group = |line: &str| {
-        let (controllers, group) = line.split_once(':')?.1.split_once(":/")?;
+fn lowest_limit(groups: &[ProcessCGroup], root: &Path) -> usize {
+    let of_group = |group: &ProcessCGroup| {
+        let (controllers, group) = (group.controllers.join(","), group.pathname.strip_prefix('/')?);
         let files: &[&str] =
             if controllers.is_empty() { &["memory.max", "memory.high"] } else { &["memory.limit_in_bytes"] };
         let paths = Path::new(group).ancestors().flat_map(|group| files.iter().map(|file| group.join(file)));
-        paths.filter_map(|path| fs::read_to_string(root.join(controllers).join(path)).ok()?.trim().parse().ok()).min()
+        paths.filter_map(|path| fs::read_to_string(root.join(&controllers).join(path)).ok()?.trim().parse().ok()).min()
     };
-    groups.lines().filter_map(of_group).min().unwrap_or(usize::MAX)
+    groups.iter().filter_map(of_group).min().unwrap_or(usize::MAX)
 }
 
 #[cfg(test)]
 mod tests {
+    use procfs::{FromRead as _, ProcessCGroups};
+
     use super::*;
 
     #[test]
@@ -57,7 +62,7 @@ mod tests {
             fs::write(path, text).unwrap();
         }
         let limits = ["0::/a/b\n", "3:cpu:/a\n4:memory:/outside/container\n", "0::/c\n"]
-            .map(|groups| lowest_limit(groups, root.path()));
+            .map(|groups| lowest_limit(&ProcessCGroups::from_read(groups.as_bytes()).unwrap().0, root.path()));
         assert_eq!(limits, [700, 500, usize::MAX]);
     }
 }

@@ -7,6 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use procfs::process::MountInfo;
 use quorate_agent_definition as definition;
 use rustix::{
     fs::{AtFlags, CWD, Mode, OFlags, StatxFlags, major, minor, open, statx},
@@ -122,15 +123,15 @@ fn number_of(name: &str) -> Option<DeviceNumber> {
 fn mounts(process: &Path) -> Vec<(DeviceNumber, String)> {
     let table = fs::read(process.join("mountinfo")).unwrap_or_default();
     let parse = |line: &str| {
-        let (mount, file_system) = line.split_once(" - ")?;
-        let [_, _, number, _, path, ..] = mount.split(' ').collect::<Vec<_>>()[..] else { return None };
-        let number = match number.split_once(':')? {
+        let mount = MountInfo::from_line(line).ok()?;
+        let number = match mount.majmin.split_once(':')? {
             // Btrfs and FUSE have numbers of their own.
-            ("0", _) => number_of(file_system.split(' ').nth(1)?)?,
+            ("0", _) => number_of(&mount.mount_source?)?,
             (major, minor) => (major.parse().ok()?, minor.parse().ok()?),
         };
-        Some((number, path.to_owned()))
+        Some((number, mount.mount_point.display().to_string()))
     };
+    // Line by line, because `procfs` refuses a whole table in which one path is not UTF-8.
     String::from_utf8_lossy(&table).lines().filter_map(parse).collect()
 }
 

@@ -6,6 +6,8 @@ use std::{
     io::{self, Read as _},
 };
 
+use procfs::process::Process;
+
 use super::{ProcessId, ProcessTable, Stat};
 
 /// This file exists if the kernel has lists of children (`CONFIG_PROC_CHILDREN`).
@@ -23,8 +25,8 @@ pub(crate) fn descendants(ancestor: i32) -> io::Result<Vec<Stat>> {
 /// Returns the children of this process's main thread, which also gets the orphans. Without lists of children, it finds none.
 pub(crate) fn own_children() -> Vec<Stat> {
     let own = rustix::process::getpid().as_raw_pid();
-    let list = fs::read_to_string(format!("/proc/{own}/task/{own}/children")).unwrap_or_default();
-    list.split(' ').filter_map(|pid| Stat::read(pid.parse().ok()?)).filter(|child| child.parent == own).collect()
+    let list = Process::myself().and_then(|process| process.task_main_thread()?.children()).unwrap_or_default();
+    list.into_iter().filter_map(|pid| Stat::read(pid.cast_signed())).filter(|child| child.parent == own).collect()
 }
 
 fn descend(ancestor: i32) -> Vec<Stat> {
@@ -46,7 +48,7 @@ fn descend(ancestor: i32) -> Vec<Stat> {
     found
 }
 
-/// The children of all threads of a process.
+/// The children of all threads of a process. `procfs` would read the lists in smaller parts than [`READ_BYTES`].
 fn children(parent: i32) -> Vec<i32> {
     let threads = fs::read_dir(format!("/proc/{parent}/task")).into_iter().flatten().flatten();
     let mut text = Vec::with_capacity(READ_BYTES);

@@ -45,7 +45,7 @@ impl ProcessId {
     /// Sends it SIGCONT if a signal has stopped it, and returns whether that was done. A debugger keeps its process.
     #[must_use]
     pub fn resume(self) -> bool {
-        Stat::read(self.pid).is_some_and(|stat| stat.state == b'T') && self.signal(Signal::CONT).unwrap_or(false)
+        Stat::read(self.pid).is_some_and(|stat| stat.state == 'T') && self.signal(Signal::CONT).unwrap_or(false)
     }
 
     /// Sends a signal to exactly this process. Returns whether the process existed.

@@ -1,10 +1,12 @@
-//! Parser for `/proc/<pid>/stat`.
+//! The part of `/proc/<pid>/stat` that this crate uses.
+
+use procfs::FromRead as _;
 
 /// The kernel's status of a process.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Stat {
     pub pid: i32,
-    pub state: u8,
+    pub state: char,
     pub parent: i32,
     pub group: i32,
     pub session: i32,
@@ -13,17 +15,25 @@ pub(crate) struct Stat {
 
 impl Stat {
     pub(crate) fn read(pid: i32) -> Option<Self> {
-        Self::parse(&std::fs::read(format!("/proc/{pid}/stat")).ok()?)
+        let stat = procfs::process::Stat::from_file(format!("/proc/{pid}/stat")).ok()?;
+        Some(Self {
+            pid,
+            state: stat.state,
+            parent: stat.ppid,
+            group: stat.pgrp,
+            session: stat.session,
+            start: stat.starttime,
+        })
     }
 
     /// Whether the process has exited. It may still be a zombie.
     pub(crate) fn has_ended(&self) -> bool {
-        matches!(self.state, b'Z' | b'X' | b'x')
+        matches!(self.state, 'Z' | 'X' | 'x')
     }
 
     /// Whether the process is stopped until it is resumed.
     pub(crate) fn is_stopped(&self) -> bool {
-        matches!(self.state, b'T' | b't')
+        matches!(self.state, 'T' | 't')
     }
 
     /// Whether the process is stopped or has exited.
@@ -33,23 +43,7 @@ impl Stat {
 
     /// Whether the process is in uninterruptible sleep: it waits in the kernel, and at most SIGKILL ends the wait.
     pub(crate) fn is_uninterruptible(&self) -> bool {
-        self.state == b'D'
-    }
-
-    /// Parses a line. The process chooses its name, which may contain anything, even text that looks like the other
-    /// fields.
-    fn parse(line: &[u8]) -> Option<Self> {
-        let end = line.iter().rposition(|byte| *byte == b')')?;
-        let pid = std::str::from_utf8(line.split(|byte| *byte == b' ').next()?).ok()?;
-        let mut rest = std::str::from_utf8(line.get(end + 1..)?).ok()?.split_ascii_whitespace();
-        Some(Self {
-            pid: pid.parse().ok()?,
-            state: *rest.next()?.as_bytes().first()?,
-            parent: rest.next()?.parse().ok()?,
-            group: rest.next()?.parse().ok()?,
-            session: rest.next()?.parse().ok()?,
-            start: rest.nth(15)?.parse().ok()?,
-        })
+        self.state == 'D'
     }
 }
 
@@ -59,11 +53,14 @@ mod tests {
 
     #[test]
     fn process_name_is_not_parsed_as_fields() {
-        let line = b"42 (a) R 1 1 (\xff) S 7 8 9 0 -1 4194304 1 2 3 4 5 6 7 8 20 0 1 0 4711 999 1\n";
-        let stat = Stat::parse(line).unwrap();
-        assert_eq!(stat, Stat { pid: 42, state: b'S', parent: 7, group: 8, session: 9, start: 4711 });
-        assert_eq!(Stat::parse(b"42 (a"), None);
-        assert_eq!(Stat::parse(b""), None);
+        // Each thread has a status and a name of its own.
+        let read = || {
+            let thread = rustix::thread::gettid().as_raw_pid();
+            let before = Stat::read(thread).unwrap();
+            rustix::thread::set_name(c"a) Z 1 1\n(\xff").unwrap();
+            assert_eq!(Stat::read(thread), Some(before));
+        };
+        std::thread::spawn(read).join().unwrap();
     }
 
     #[test]

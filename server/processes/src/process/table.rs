@@ -1,6 +1,8 @@
 //! A table of all processes, from one walk through `/proc`.
 
-use std::{collections::BTreeMap, fs};
+use std::{collections::BTreeMap, io};
+
+use procfs::process::all_processes;
 
 use super::Stat;
 
@@ -11,8 +13,8 @@ pub(crate) struct ProcessTable {
 }
 
 impl ProcessTable {
-    pub(crate) fn read() -> std::io::Result<Self> {
-        let pids = fs::read_dir("/proc")?.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
+    pub(crate) fn read() -> io::Result<Self> {
+        let pids = all_processes().map_err(io::Error::other)?.flatten().map(|process| process.pid);
         Ok(Self { all: pids.filter_map(Stat::read).collect() })
     }
 
@@ -43,7 +45,7 @@ mod tests {
     use super::*;
 
     fn stat(pid: i32, parent: i32) -> Stat {
-        Stat { pid, parent, state: b'S', group: 1, session: 1, start: 1 }
+        Stat { pid, parent, state: 'S', group: 1, session: 1, start: 1 }
     }
 
     #[test]
