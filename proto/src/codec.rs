@@ -6,7 +6,7 @@
 
 use std::{collections::HashMap, marker::PhantomData, sync::LazyLock};
 
-use bytes::{Buf, Bytes};
+use bytes::Buf;
 use prost::{Message, Name};
 use prost_types::{DescriptorProto, FileDescriptorSet, field_descriptor_proto::Type};
 use tonic::{
@@ -29,7 +29,7 @@ const BUFFER_BYTES: usize = 8 * 1024;
 /// Messages that are ready together are sent in chunks of about this many bytes. This is the default of tonic.
 const CHUNK_BYTES: usize = 32 * 1024;
 
-/// Codec of the stubs of `PeerService`: encodes `T`, and decodes `U` with [`decode`].
+/// Codec of the stubs of `PeerService`: encodes `T`, and decodes `U` unless it has more than [`MAX_PARTS`] parts.
 #[derive(Debug, Default)]
 pub struct PeerCodec<T, U>(PhantomData<(T, U)>);
 
@@ -53,19 +53,12 @@ impl<T, U: Name + Default> Decoder for PeerCodec<T, U> {
     type Error = Status;
 
     fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<U>, Status> {
-        decode(buffer.copy_to_bytes(buffer.remaining())).map(Some).map_err(Status::invalid_argument)
+        let message = buffer.copy_to_bytes(buffer.remaining());
+        if has_too_many_parts::<U>(&message) {
+            return Err(Status::invalid_argument(format!("the message has more than {MAX_PARTS} parts")));
+        }
+        U::decode(message).map(Some).map_err(|error| Status::invalid_argument(error.to_string()))
     }
-}
-
-/// Decodes a message of a peer.
-///
-/// # Errors
-/// The reason as text, if the bytes are no such message or have more than [`MAX_PARTS`] parts.
-pub fn decode<M: Name + Default>(message: Bytes) -> Result<M, String> {
-    if has_too_many_parts::<M>(&message) {
-        return Err(format!("the message has more than {MAX_PARTS} parts"));
-    }
-    M::decode(message).map_err(|error| error.to_string())
 }
 
 /// For each message of the schema, its message-typed fields: their numbers and their types.

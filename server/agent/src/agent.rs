@@ -452,7 +452,7 @@ async fn end_holders(mut reports: mpsc::Receiver<EndedHolder>, context: Arc<api:
             if let Some(Reply::Answer(Answer { outcome, .. })) = call.next().await {
                 // A slow stop outlasts the lock. Tokens of different clusters may be equal, so the node must match then.
                 if let Act::HolderEnded { path, token } = act {
-                    context.end_duty(&path, token, |holder| outcome.is_ok() || node == Some(holder.id)).await;
+                    context.end_duty(&path, token, |holder| outcome.is_ok() || node == holder.id).await;
                 }
                 // The sender of the report may have given up.
                 let _ = reply.send(outcome.map(drop));

@@ -15,8 +15,6 @@ use tokio::{
 
 /// Begins every HTTP/2 connection; an empty SETTINGS frame follows.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
-/// Asks an agent for a channel, as peers of 0.2.0 and 0.3.0 do.
-const OPEN_CHANNEL: &[u8] = b"\0\0\0\x02\x0a\0";
 /// Start of a TLS handshake; most of the message is missing.
 const CLIENT_HELLO: &[u8] = b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03";
 
@@ -34,12 +32,11 @@ async fn wait_for_close(tcp: &mut TcpStream) {
 
 fn garbage(seed: u64) -> Vec<u8> {
     let mut rng = fastrand::Rng::with_seed(seed);
-    let mut bytes: Vec<u8> = match rng.u8(..6) {
+    let mut bytes: Vec<u8> = match rng.u8(..5) {
         0 => PREFACE.to_vec(),
         1 => b"GET /metrics HTTP/1.1\r\nHost: x\r\nX: ".to_vec(),
         2 => b"POST /quorate.v1.MembershipService/GetView HTTP/1.1\r\ncontent-length: 99999999999\r\n\r\n".to_vec(),
         3 => CLIENT_HELLO.to_vec(),
-        4 => OPEN_CHANNEL.to_vec(),
         _ => Vec::new(),
     };
     bytes.extend((0..rng.usize(..20_000)).map(|_| rng.u8(..)));

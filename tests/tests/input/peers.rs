@@ -117,10 +117,12 @@ async fn invalid_end_holder_requests_are_refused() {
         (Some(request(None)), Code::InvalidArgument),
         (Some(request(Some(Act::Close(pb::CloseSession {})))), Code::InvalidArgument),
         (Some(request(Some(Act::HolderEnded(pathless)))), Code::InvalidArgument),
-        (Some(request(Some(Act::HolderEnded(ended)))), Code::FailedPrecondition),
+        (Some(request(Some(Act::HolderEnded(ended.clone())))), Code::FailedPrecondition),
     ];
+    let anonymous = pb::EndHolderRequest { request: Some(request(Some(Act::HolderEnded(ended)))), node_id: Vec::new() };
+    assert_eq!(connect(cluster.agent("n1")).end_holder(anonymous).await.unwrap_err().code(), Code::InvalidArgument);
     for (request, code) in bad {
-        let report = pb::EndHolderRequest { request: request.clone(), node_id: Vec::new() };
+        let report = pb::EndHolderRequest { request: request.clone(), node_id: vec![1; 16] };
         let status = connect(cluster.agent("n1")).end_holder(report).await.unwrap_err();
         assert_eq!(status.code(), code, "{request:?}: {status:?}");
     }

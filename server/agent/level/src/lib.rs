@@ -116,7 +116,8 @@ impl Level {
             probation_bytes: MAX_FIRST_FRAME_BYTES,
             refused: metrics.turned_away("peers"),
         };
-        let (transport, peer_calls) = Transport::start(inputs.listeners, open_timeout, &limits, connector.clone());
+        let (transport, peer_calls) =
+            Transport::start(inputs.listeners, open_timeout, &limits, connector.clone(), problems.clone());
         let traffic = transport.traffic();
         let (discovery_sink, discovered) = mpsc::channel(MAX_QUEUED_DISCOVERIES);
         let (mut driver, handle) = Driver::new(DriverParts {

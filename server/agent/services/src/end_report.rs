@@ -48,20 +48,16 @@ pub struct Reporter {
     /// The node name.
     pub node: String,
     /// The identity in its data folder.
-    #[serde(default)]
     pub node_id: Vec<u8>,
     /// The data folder, which has the addresses of the other agents.
     pub data_dir: PathBuf,
     /// The TLS files for connections between agents.
     pub tls: Option<PeerTlsConfig>,
     /// Whether agents still use plain text between each other.
-    #[serde(default)]
     pub peer_mode: PeerMode,
     /// Whether the data folder has a certificate of the cluster's own CA.
-    #[serde(default)]
     pub own_authority: bool,
     /// The DNS servers to ask instead of those of the system.
-    #[serde(default)]
     pub dns_servers: Vec<SocketAddr>,
 }
 

@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
 use super::{
-    connector::{CallError, Client, Target, connect_once},
+    connector::{CallError, Target, connect_once},
     socket::SocketInfo,
 };
 
@@ -54,14 +54,10 @@ pub async fn request_admission(
     let cancel = CancellationToken::new();
     let _close = cancel.clone().drop_guard();
     let call = async {
-        let dialled = connect_once(dns, Target::new(address, &cancel), Some(tls)).await?;
-        let response = match dialled.client {
-            Client::Grpc(mut client) => {
-                client.admit(AdmitRequest { request }).await.map(|response| response.into_inner().answer)
-            }
-            Client::Legacy(client) => client.admit(request).await,
-        };
-        let answer = response.ok().and_then(|bytes| AdmissionAnswer::decode(bytes.as_slice()).ok());
+        let mut dialled = connect_once(dns, Target::new(address, &cancel), Some(tls)).await?;
+        let response = dialled.client.admit(AdmitRequest { request }).await;
+        let answer =
+            response.ok().and_then(|response| AdmissionAnswer::decode(response.get_ref().answer.as_slice()).ok());
         Ok((answer.ok_or(CallError::NoResponse)?, dialled.local_ip))
     };
     timeout(CALL_TIMEOUT, call).await.map_err(|_| CallError::NoResponse)?

@@ -170,6 +170,7 @@ impl Shared {
             }
             _ => {
                 self.refusals.clear(&remote.address);
+                self.clear_outdated(&remote.address);
                 None
             }
         }

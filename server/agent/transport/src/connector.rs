@@ -20,12 +20,12 @@ use tokio_util::{io::InspectReader, sync::CancellationToken};
 
 use super::{
     http2::{self, MAX_MESSAGE_BYTES, Sender},
-    legacy,
+    outdated,
     socket::Socket,
 };
 
 /// Number of first bytes that identify the protocol of the other end.
-const PREFIX_BYTES: usize = legacy::RESPONSE_TO_HTTP2.len();
+const PREFIX_BYTES: usize = outdated::RESPONSE_TO_HTTP2.len();
 /// Type of the frame with which an HTTP/2 server begins.
 const SETTINGS_FRAME: u8 = 4;
 
@@ -38,15 +38,9 @@ pub struct Connector {
     pub dns: Dns,
 }
 
-/// The other end of a dialled connection, ready for one call.
-pub(super) enum Client {
-    Grpc(PeerServiceClient<Sender>),
-    Legacy(legacy::Client),
-}
-
-/// A dialled connection.
+/// A dialled connection, ready for one call.
 pub(super) struct PeerConnection {
-    pub(super) client: Client,
+    pub(super) client: PeerServiceClient<Sender>,
     /// The names in the certificate of the other end; none in plain text.
     pub(super) names: Option<Vec<String>>,
     /// The address of this end.
@@ -72,6 +66,9 @@ pub enum CallError {
     /// One end does not trust the other.
     #[error(transparent)]
     Untrusted(Fault),
+    /// The other end is an agent from which no cluster upgrades to this release.
+    #[error("it runs a release before 0.4.0: upgrade it to 0.4.0 first")]
+    Outdated,
     /// The other end is silent, or is no agent.
     #[error("it gave no answer")]
     NoResponse,
@@ -113,7 +110,7 @@ pub(super) async fn connect_once(
     let (faults, cancel) = (Faults::default(), target.cancel.child_token());
     let cancel_guard = cancel.clone().drop_guard();
     let scheme = if tls.is_some() { "https" } else { "http" };
-    let (stream, local_ip) = open(dns, target.address, tls.clone(), cancel, faults.clone()).await?;
+    let (stream, local_ip) = open(dns, target.address, tls, cancel, faults.clone()).await?;
     let names = stream.peer_names();
     // Without the scope of an IPv6 address, which a URI cannot have.
     let remote = SocketAddr::new(stream.get_ref().remote().ip(), stream.get_ref().remote().port());
@@ -124,12 +121,7 @@ pub(super) async fn connect_once(
     let (sender, connection) = handshake.await.map_err(|_| no_response())?;
     let connection = tokio::spawn(connection);
     let client = match head.await {
-        Ok(head) if head == legacy::RESPONSE_TO_HTTP2 => {
-            let (stream, _) = open(dns, target.address, tls, target.cancel.clone(), Faults::default()).await?;
-            // The names are those of this second connection.
-            let names = stream.peer_names();
-            return Ok(PeerConnection { client: Client::Legacy(legacy::Client::new(stream)), names, local_ip });
-        }
+        Ok(outdated::RESPONSE_TO_HTTP2) => return Err(CallError::Outdated),
         // Refusals begin with empty settings.
         Ok([0, 0, 1..=255, SETTINGS_FRAME, ..]) => PeerServiceClient::with_origin(Sender(sender), origin),
         head => {
@@ -140,7 +132,7 @@ pub(super) async fn connect_once(
         }
     };
     cancel_guard.disarm();
-    Ok(PeerConnection { client: Client::Grpc(client.max_decoding_message_size(MAX_MESSAGE_BYTES)), names, local_ip })
+    Ok(PeerConnection { client: client.max_decoding_message_size(MAX_MESSAGE_BYTES), names, local_ip })
 }
 
 /// Opens a connection up to the end of the TLS handshake. Also returns the address of this end.

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use super::{
     channel::{ActiveChannel, RemoteEnd, batches},
-    connector::{CallError, Client, Target},
+    connector::{CallError, PeerConnection, Target},
     http2::RequestStream,
     queue::{Batches, LastMessage},
     shared::{CloseSignals, ConnectionEvent, Shared},
@@ -45,11 +45,16 @@ pub(super) async fn run(shared: Arc<Shared>, dial: Dial, outbound: Batches) {
     }
 }
 
-/// Converts a failed dial to the loss that the core gets, and records whether the peer was untrusted.
+/// Converts a failed dial to the loss that the core gets, and records why the peer is refused, if it is.
 fn record_failure(shared: &Shared, address: &Address, failure: CallError) -> Loss {
     let loss = match failure {
         CallError::Untrusted(fault) => {
             shared.refusals.record_untrusted(address.as_str(), &fault);
+            return Loss::Rejected;
+        }
+        CallError::Outdated => {
+            shared.refusals.record(address.as_str(), &failure.to_string());
+            shared.report_outdated(address.as_str());
             return Loss::Rejected;
         }
         CallError::Io(error) if error.kind() == io::ErrorKind::ConnectionRefused => Loss::Refused,
@@ -67,19 +72,15 @@ async fn open(
     control: &CloseSignals,
     outbound: Batches,
 ) -> Result<(Batches, RemoteEnd), CallError> {
-    let connection = shared.connector.connect(Target::new(address.as_str(), &control.cancel)).await?;
-    let inbound = match connection.client {
-        Client::Grpc(mut client) => {
-            let requests = outbound.map(|batch| match batch {
-                Ok(frames) => ChannelRequest { frames, error: String::new() },
-                Err(error) => ChannelRequest { frames: Vec::new(), error },
-            });
-            let requests = RequestStream(requests.boxed());
-            // The first frame does not wait for the headers of the response.
-            let responses = async move { client.channel(requests).await.map(tonic::Response::into_inner) };
-            batches(responses.try_flatten_stream().map_ok(|response| response.frames))
-        }
-        Client::Legacy(client) => client.channel(outbound).await.map_err(|_| CallError::NoResponse)?,
-    };
-    Ok((inbound, RemoteEnd { address: address.to_string(), names: connection.names.map(Arc::from), admission: None }))
+    let target = Target::new(address.as_str(), &control.cancel);
+    let PeerConnection { mut client, names, .. } = shared.connector.connect(target).await?;
+    let requests = outbound.map(|batch| match batch {
+        Ok(frames) => ChannelRequest { frames, error: String::new() },
+        Err(error) => ChannelRequest { frames: Vec::new(), error },
+    });
+    let requests = RequestStream(requests.boxed());
+    // The first frame does not wait for the headers of the response.
+    let responses = async move { client.channel(requests).await.map(tonic::Response::into_inner) };
+    let inbound = batches(responses.try_flatten_stream().map_ok(|response| response.frames));
+    Ok((inbound, RemoteEnd { address: address.to_string(), names: names.map(Arc::from), admission: None }))
 }

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status};
 
 use super::{
-    connector::{Client, Connector, Target},
+    connector::{Connector, Target},
     shared::EndedHolder,
 };
 
@@ -40,13 +40,9 @@ pub async fn report_holder_end(
 async fn report(address: &Address, connector: &Connector, request: EndHolderRequest) -> Result<(), String> {
     let cancel = CancellationToken::new();
     let _close = cancel.clone().drop_guard();
-    let connection =
+    let mut connection =
         connector.connect(Target::new(address.as_str(), &cancel)).await.map_err(|error| error.to_string())?;
-    let response = match connection.client {
-        Client::Grpc(mut client) => client.end_holder(request).await.map(drop),
-        Client::Legacy(client) => client.end_holder(request).await,
-    };
-    match response {
+    match connection.client.end_holder(request).await {
         // Somebody else may hold the lock by now.
         Err(status) if status.code() != Code::FailedPrecondition => Err(status.message().to_owned()),
         _ => Ok(()),
@@ -62,9 +58,9 @@ pub(super) async fn serve(
     if !matches!(request.act, Act::HolderEnded { .. }) {
         return Err(Status::invalid_argument("the request must say that a holder has ended"));
     }
+    let node = NodeId(from.node_id.try_into().map_err(|_| Status::invalid_argument("node_id must have 16 bytes"))?);
     let (reply, response) = oneshot::channel();
     let stopping = || Status::unavailable("the agent stops");
-    let node = from.node_id.try_into().ok().map(NodeId);
     reports.send(EndedHolder { request, node, reply }).await.map_err(|_| stopping())?;
     match response.await.map_err(|_| stopping())? {
         Ok(()) => Ok(EndHolderResponse {}),

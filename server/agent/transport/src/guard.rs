@@ -24,7 +24,7 @@ use super::{
 
 /// First byte of a TLS connection: a record of a handshake.
 pub const TLS_HANDSHAKE: u8 = 0x16;
-/// The first bytes of HTTP/2. A message of an agent of 0.3.0 begins with a zero, the highest byte of its length.
+/// The first bytes of HTTP/2.
 const HTTP2_PREFIX: &[u8] = b"PRI";
 /// How long a refused client may take to read the reason.
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
@@ -96,8 +96,7 @@ impl ProtocolGuard {
                 Err(Some(if self.tls.is_some() { Fault::NotAdmitted } else { Fault::SpeaksTls }))
             }
             None if !(self.accepts_plain)(socket.info()) => {
-                let is_http1 = !head.starts_with(HTTP2_PREFIX) && !head.starts_with(&[0]);
-                refuse(socket, if is_http1 { HTTP1_SPEAKS_TLS } else { SPEAKS_TLS }).await;
+                refuse(socket, if head.starts_with(HTTP2_PREFIX) { SPEAKS_TLS } else { HTTP1_SPEAKS_TLS }).await;
                 Err(Some(Fault::PlainText))
             }
             None => Ok(Stream::plain(socket, Faults::default())),

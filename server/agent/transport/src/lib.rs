@@ -21,9 +21,9 @@ mod end_holder;
 mod guard;
 mod http2;
 mod incoming;
-mod legacy;
 mod limits;
 mod listener;
+mod outdated;
 mod ping;
 mod queue;
 mod refusals;
@@ -54,7 +54,7 @@ pub use incoming::{ListenSockets, incoming};
 pub use limits::{AdmissionFlag, ConnectionLimits, RefusalCounters};
 pub use ping::Pinger;
 use queue::SendQueue;
-use quorate_agent_host::logging::Throttle;
+use quorate_agent_host::{logging::Throttle, problems::Problems};
 use quorate_agent_tls::PeerTls;
 use quorate_core::{
     Event,
@@ -93,8 +93,8 @@ pub trait Connections: Send {
     fn close(&mut self, conn: ConnId);
     /// Waits for the next event. Cancel safe.
     fn next(&mut self) -> impl Future<Output = Event> + Send;
-    /// Returns why the peer at this address was not trusted at the last attempt. Returns `None` if it was trusted, or
-    /// never tried.
+    /// Returns why the peer at this address was not trusted, or too old, at the last attempt. Returns `None` if it was
+    /// accepted, or never tried.
     fn refusal(&self, address: &Address) -> Option<String>;
     /// Takes all evictions that the node knows, so that their certificates are refused.
     fn set_evictions(&mut self, _evictions: &[Eviction]) {}
@@ -124,13 +124,14 @@ pub struct PeerCalls {
 
 impl Transport {
     /// Serves the listeners, each with the given limits. A dialled connection must be open within
-    /// `open_timeout`. The TLS of `connector` applies to both ends.
+    /// `open_timeout`. The TLS of `connector` applies to both ends. Peers that are too old are listed in `problems`.
     #[must_use]
     pub fn start(
         listeners: Vec<(Network, TcpListener)>,
         open_timeout: Duration,
         limits: &ConnectionLimits,
         connector: Connector,
+        problems: Problems,
     ) -> (Self, PeerCalls) {
         let (inbox_tx, inbox) = mpsc::channel(INBOX_CAPACITY);
         let (ended, holder_ends) = mpsc::channel(MAX_QUEUED_HOLDER_ENDS);
@@ -146,6 +147,7 @@ impl Transport {
             traffic: Arc::default(),
             connector,
             refusals: Refusals::new("peer", limits.refused.untrusted.clone()),
+            problems,
             unreadable: Throttle::default(),
             holder_ends: ended,
             tunnel,

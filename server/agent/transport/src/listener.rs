@@ -19,8 +19,8 @@ use super::{
     guard::{ProtocolGuard, refuse},
     http2::{self, MAX_MESSAGE_BYTES},
     incoming::incoming,
-    legacy,
     limits::ConnectionLimits,
+    outdated,
     service::PeerServer,
     shared::Shared,
 };
@@ -45,18 +45,18 @@ pub(super) async fn serve(shared: Arc<Shared>, network: Network, listener: TcpLi
     }
 }
 
-/// Serves one connection in the protocol that its first bytes reveal.
+/// Serves one connection, or refuses it if its first bytes are not those of HTTP/2.
 async fn serve_connection(shared: Arc<Shared>, network: Network, connection: Connection) {
     let (stream, info) = connection.into_parts();
     stream.get_ref().limit_unsent(http2::MAX_UNSENT_BYTES);
     let (mut reader, writer) = tokio::io::split(stream);
-    let mut head = [0; 4];
+    let mut head = [0; outdated::GREETING.len()];
     if reader.read_exact(&mut head).await.is_err() {
         return;
     }
     let stream = tokio::io::join(std::io::Cursor::new(head).chain(reader), writer);
     let service = PeerServer { shared, network, info };
-    if head == *b"PRI " {
+    if head.starts_with(b"PRI ") {
         let server = PeerServiceServer::new(service).max_decoding_message_size(MAX_MESSAGE_BYTES);
         let calls = service_fn(move |request: Request<Incoming>| match request.uri().path().split('/').nth(1) {
             Some(SERVICE_NAME) => Either::Left(server.clone().oneshot(request)),
@@ -64,12 +64,13 @@ async fn serve_connection(shared: Arc<Shared>, network: Network, connection: Con
         });
         // The reader of a channel reports that its connection broke.
         drop(http2::server().serve_connection(TokioIo::new(stream), TowerToHyperService::new(calls)).await);
-    } else if head.iter().all(|byte| byte.is_ascii_uppercase() || *byte == b' ') {
+    } else if head[..4].iter().all(|byte| byte.is_ascii_uppercase() || *byte == b' ') {
         // HTTP/1 begins with the name of a method.
         let response =
             format!("HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Type: text/plain\r\n\r\n{NOT_THE_API}\n");
         refuse(stream, response.as_bytes()).await;
-    } else {
-        legacy::serve(service, Box::new(stream)).await;
+    } else if head == outdated::GREETING && service.require_certificate().is_ok() {
+        service.shared.report_outdated(&service.info.remote.ip().to_string());
+        refuse(stream, outdated::REFUSAL).await;
     }
 }

@@ -40,12 +40,17 @@ impl Refusals {
         warn_if!(is_new, remote, kind = fault.kind(), why = %fault, "connection to a peer given up: not trusted");
     }
 
+    /// Keeps the reason why a dialled peer is refused, without logging it.
+    pub(super) fn record(&self, remote: &str, reason: &str) {
+        let _ = self.throttle.should_log(remote, reason);
+    }
+
     /// Forgets the refusal at this address.
     pub(super) fn clear(&self, remote: &str) {
         self.throttle.forget(remote);
     }
 
-    /// Returns why the peer at this address was not trusted at the last attempt.
+    /// Returns why the peer at this address was refused at the last attempt.
     pub(super) fn last_reason(&self, remote: &str) -> Option<String> {
         self.throttle.last(remote)
     }

@@ -41,7 +41,7 @@ impl PeerServer {
     }
 
     /// Starts a channel that a peer opened. Returns the frames for that peer.
-    pub(super) fn accept_channel(&self, inbound: Batches) -> Batches {
+    fn accept_channel(&self, inbound: Batches) -> Batches {
         let (shared, network, info) = (Arc::clone(&self.shared), self.network.clone(), self.info.clone());
         let (queue, last, outbound) = SendQueue::new(Arc::clone(&shared.traffic));
         let control = CloseSignals { closing: CancellationToken::new(), cancel: info.cancel };

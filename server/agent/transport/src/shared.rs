@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_agent_host::logging::Throttle;
+use quorate_agent_host::{logging::Throttle, problems::Problems};
 use quorate_core::{
     types::{ConnId, Loss, Network, NodeId},
     wire::{Denial, Frame, Request},
@@ -53,6 +53,7 @@ pub(super) struct Shared {
     pub(super) traffic: Arc<Traffic>,
     pub(super) connector: Connector,
     pub(super) refusals: Refusals,
+    pub(super) problems: Problems,
     /// Throttles the warnings about unreadable frames.
     pub(super) unreadable: Throttle,
     /// Reports of ended services whose agents were killed.
@@ -68,8 +69,8 @@ pub(super) struct Shared {
 pub struct EndedHolder {
     /// The request that frees the lock of the service.
     pub request: Request,
-    /// The node id in the data folder of the killed agent. `None` in the report of an earlier release.
-    pub node: Option<NodeId>,
+    /// The node id in the data folder of the killed agent.
+    pub node: NodeId,
     /// The channel for the result.
     pub reply: oneshot::Sender<Result<(), Denial>>,
 }

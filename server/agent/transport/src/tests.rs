@@ -5,6 +5,8 @@
 use std::{net::SocketAddr, time::Duration};
 
 use futures_util::{FutureExt, StreamExt};
+use prost::Message;
+use quorate_agent_host::problems::Problem;
 use quorate_agent_wire as wire;
 use quorate_core::{
     Event,
@@ -15,7 +17,6 @@ use quorate_proto::{
     peer::v1::{self as pb, peer_service_client::PeerServiceClient},
     v1::{GetViewRequest, membership_service_client::MembershipServiceClient},
 };
-use quorate_tls::{Faults, Stream};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
@@ -24,15 +25,13 @@ use tokio::{
     time::{Instant, timeout},
 };
 use tokio_stream::wrappers::UnboundedReceiverStream;
-use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 
 use super::{
     ConnectionLimits, Connections, Connector, Transport,
     channel::batches,
-    legacy,
     queue::{Batches, SendQueue},
-    socket::Socket,
+    tls_tests::hello,
 };
 
 /// More than any machine needs, so that only a real fault fails a test.
@@ -48,11 +47,21 @@ async fn listening_with(limits: &ConnectionLimits) -> (Transport, SocketAddr) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let network = Network::new("default").unwrap();
-    (Transport::start(vec![(network, listener)], Duration::from_secs(5), limits, Connector::default()).0, address)
+    (
+        Transport::start(
+            vec![(network, listener)],
+            Duration::from_secs(5),
+            limits,
+            Connector::default(),
+            <_>::default(),
+        )
+        .0,
+        address,
+    )
 }
 
 fn dialling(open_timeout: Duration) -> Transport {
-    Transport::start(Vec::new(), open_timeout, &ConnectionLimits::for_tests(1), Connector::default()).0
+    Transport::start(Vec::new(), open_timeout, &ConnectionLimits::for_tests(1), Connector::default(), <_>::default()).0
 }
 
 fn address(socket: SocketAddr) -> Address {
@@ -81,14 +90,6 @@ fn numbered(n: u64) -> Frame {
 
 pub(super) const DIALLED: ConnId = ConnId(2);
 
-#[derive(Clone, Copy, Debug)]
-enum Protocol {
-    Grpc,
-    Legacy,
-}
-
-const PROTOCOLS: [Protocol; 2] = [Protocol::Grpc, Protocol::Legacy];
-
 fn channel(at: SocketAddr) -> Channel {
     Channel::from_shared(format!("http://{at}")).unwrap().connect_lazy()
 }
@@ -100,22 +101,12 @@ struct Caller {
 }
 
 impl Caller {
-    /// Opens a channel. For gRPC it uses the generated client with the defaults of tonic.
-    async fn open(at: SocketAddr, protocol: Protocol) -> Self {
+    /// Opens a channel. It uses the generated client with the defaults of tonic.
+    async fn open(at: SocketAddr) -> Self {
         let (requests, frames) = mpsc::unbounded_channel();
-        let frames = UnboundedReceiverStream::new(frames).map(|frame| vec![frame]);
-        let responses = match protocol {
-            Protocol::Grpc => {
-                let mut client = PeerServiceClient::new(channel(at));
-                let call = client.channel(frames.map(|frames| pb::ChannelRequest { frames, error: String::new() }));
-                batches(call.await.unwrap().into_inner().map(|response| Ok(response?.frames)))
-            }
-            Protocol::Legacy => {
-                let socket = Socket::dialled(TcpStream::connect(at).await.unwrap(), CancellationToken::new()).unwrap();
-                let client = legacy::Client::new(Stream::plain(socket, Faults::default()));
-                client.channel(frames.map(Ok).boxed()).await.unwrap()
-            }
-        };
+        let request = |frame| pb::ChannelRequest { frames: vec![frame], error: String::new() };
+        let call = PeerServiceClient::new(channel(at)).channel(UnboundedReceiverStream::new(frames).map(request)).await;
+        let responses = batches(call.unwrap().into_inner().map(|response| Ok(response?.frames)));
         Self { requests, responses }
     }
 
@@ -315,25 +306,24 @@ async fn garbage_bytes_do_no_harm() {
     }
     let _a = connected(at).await;
     accepted(&mut b).await;
+    assert_eq!(problems(&b), [""; 0]);
 }
 
 #[tokio::test]
 async fn unreadable_frame_returns_error_and_closes_connection() {
-    for protocol in PROTOCOLS {
-        let (mut b, at) = listening(8).await;
-        let mut caller = Caller::open(at, protocol).await;
-        caller.send(pb::frame::Kind::Close(pb::Close { reason: 99 }));
-        let error = caller.end().await.unwrap();
-        assert!(error.contains("close.reason is 99"), "{protocol:?}: {error}");
-        let conn = accepted(&mut b).await;
-        assert_eq!(next(&mut b).await, Event::Closed { conn, loss: Loss::Reset });
-    }
+    let (mut b, at) = listening(8).await;
+    let mut caller = Caller::open(at).await;
+    caller.send(pb::frame::Kind::Close(pb::Close { reason: 99 }));
+    let error = caller.end().await.unwrap();
+    assert!(error.contains("close.reason is 99"), "{error}");
+    let conn = accepted(&mut b).await;
+    assert_eq!(next(&mut b).await, Event::Closed { conn, loss: Loss::Reset });
 }
 
 #[tokio::test]
 async fn l1_a_message_over_the_limit_is_refused() {
     let (mut b, at) = listening(8).await;
-    let mut caller = Caller::open(at, Protocol::Grpc).await;
+    let mut caller = Caller::open(at).await;
     caller.send(pb::frame::Kind::Close(pb::Close { reason: 1 }));
     accepted(&mut b).await;
     next(&mut b).await;
@@ -342,22 +332,59 @@ async fn l1_a_message_over_the_limit_is_refused() {
     assert!(error.contains("limit"), "{error}");
 }
 
+/// All that an agent of 0.2.0 or 0.3.0 sends when it dials, before it gets a response.
+pub(super) const OUTDATED_GREETING: &[u8] = b"\0\0\0\x02\x0a\0";
+/// The whole response of such an agent to HTTP/2.
+const OUTDATED_RESPONSE: &[u8] = b"\0\0\0\x04\0\0\0\0\0\
+    \0\0\x3a\x07\0\0\0\0\0\
+    \0\0\0\0\0\0\0\x0dthis port is for other agents, not for API clients";
+const ADVICE: &str = "it runs a release before 0.4.0: upgrade it to 0.4.0 first";
+
+pub(super) fn problems(transport: &Transport) -> Vec<String> {
+    transport.shared.problems.list().into_iter().map(|Problem { text, .. }| text).collect()
+}
+
 #[tokio::test]
-async fn unreadable_first_legacy_message_returns_the_reason() {
-    let (_transport, at) = listening(8).await;
-    let too_large = (17 * 1024 * 1024_u32).to_be_bytes();
-    for (message, reason) in [(&too_large[..], "limit of 16777216 bytes"), (&[0, 0, 0, 1, 0xff], "invalid varint")] {
-        let response = exchange(at, message).await;
-        assert!(response.contains(reason), "{response}");
-    }
+async fn outdated_caller_is_refused_with_advice_at_both_ends() {
+    let (mut b, at) = listening(8).await;
+    let response = exchange(at, OUTDATED_GREETING).await;
+    assert_eq!(problems(&b), [format!("127.0.0.1 is refused: {ADVICE}")]);
+
+    // The caller reads messages after their lengths: one whose field 2 opens the channel, then one with a frame in field 3.
+    let (length, message) = response.strip_prefix(b"\0\0\0\x02\x12\0").unwrap().split_first_chunk().unwrap();
+    assert_eq!(u32::from_be_bytes(*length) as usize, message.len());
+    let frame = pb::Frame::decode_length_delimited(message.strip_prefix(&[3 << 3 | 2]).unwrap()).unwrap();
+    let text = "upgrade this node to 0.4.0 first".to_owned();
+    assert_eq!(wire::decode(frame), Ok(Frame::Refuse { reason: Refusal::ProtocolVersion, text, newest: None }));
+
+    // The problem ends when the upgraded agent introduces itself.
+    let mut a = connected(at).await;
+    let conn = accepted(&mut b).await;
+    a.send(DIALLED, Frame::Hello(hello("n1")));
+    assert_eq!(next(&mut b).await, Event::Frame { conn, frame: Frame::Hello(hello("n1")) });
+    assert_eq!(problems(&b), [""; 0]);
+}
+
+#[tokio::test]
+async fn dialled_outdated_peer_is_refused_with_advice() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let at = address(listener.local_addr().unwrap());
+    let mut a = dialling(TIMEOUT);
+    a.dial(DIALLED, at.clone());
+    let (mut tcp, _) = listener.accept().await.unwrap();
+    tcp.read_u32().await.unwrap();
+    tcp.write_all(OUTDATED_RESPONSE).await.unwrap();
+    assert_eq!(next(&mut a).await, Event::DialFailed { conn: DIALLED, loss: Loss::Rejected });
+    assert_eq!(a.refusal(&at).as_deref(), Some(ADVICE));
+    assert_eq!(problems(&a), [format!("{at} is refused: {ADVICE}")]);
 }
 
 /// Sends bytes on a new connection, and returns all that comes back.
-async fn exchange(at: SocketAddr, request: &[u8]) -> String {
+async fn exchange(at: SocketAddr, request: &[u8]) -> Vec<u8> {
     let (mut tcp, mut response) = (TcpStream::connect(at).await.unwrap(), Vec::new());
     tcp.write_all(request).await.unwrap();
     timeout(TIMEOUT, tcp.read_to_end(&mut response)).await.unwrap().unwrap();
-    String::from_utf8_lossy(&response).into_owned()
+    response
 }
 
 #[tokio::test]
@@ -365,7 +392,8 @@ async fn api_client_at_peer_port_gets_explanation() {
     let (_transport, at) = listening(8).await;
     let mut client = MembershipServiceClient::new(channel(at));
     let grpc = client.get_view(GetViewRequest {}).await.unwrap_err().message().to_owned();
-    for response in [grpc, exchange(at, b"GET / HTTP/1.1\r\nHost: x\r\n\r\n").await] {
+    let http1 = exchange(at, b"GET / HTTP/1.1\r\nHost: x\r\n\r\n").await;
+    for response in [grpc, String::from_utf8(http1).unwrap()] {
         assert!(response.contains("this port is for other agents"), "{response}");
     }
 }
@@ -417,39 +445,33 @@ async fn l1_silent_connection_is_closed_after_probation() {
     let limits = ConnectionLimits { probation_timeout: Duration::from_millis(200), ..ConnectionLimits::for_tests(8) };
     let (_transport, at) = listening_with(&limits).await;
     let silent = TcpStream::connect(at).await.unwrap();
-    for protocol in PROTOCOLS {
-        assert_eq!(Caller::open(at, protocol).await.end().await, None);
-    }
+    assert_eq!(Caller::open(at).await.end().await, None);
     wait_for_close(silent).await;
-    assert_eq!(limits.refused.slow.get(), 3);
+    assert_eq!(limits.refused.slow.get(), 2);
 }
 
 #[tokio::test]
 async fn l1_a_first_frame_that_is_too_long_ends_the_connection() {
-    for protocol in PROTOCOLS {
-        let limits = ConnectionLimits::for_tests(8);
-        let (_transport, at) = listening_with(&limits).await;
-        let mut caller = Caller::open(at, protocol).await;
-        let endpoint = pb::Endpoint { network: "default".into(), address: "x".repeat(1024) };
-        caller.send(pb::frame::Kind::Hello(pb::Hello { endpoints: vec![endpoint; 1000], ..pb::Hello::default() }));
-        assert_eq!(caller.end().await, None);
-        assert_eq!(limits.refused.oversized.get(), 1, "{protocol:?}");
-    }
+    let limits = ConnectionLimits::for_tests(8);
+    let (_transport, at) = listening_with(&limits).await;
+    let mut caller = Caller::open(at).await;
+    let endpoint = pb::Endpoint { network: "default".into(), address: "x".repeat(1024) };
+    caller.send(pb::frame::Kind::Hello(pb::Hello { endpoints: vec![endpoint; 1000], ..pb::Hello::default() }));
+    assert_eq!(caller.end().await, None);
+    assert_eq!(limits.refused.oversized.get(), 1);
 }
 
 #[tokio::test]
 async fn l1_frame_with_too_many_parts_is_refused() {
-    for protocol in PROTOCOLS {
-        let (mut b, at) = listening(8).await;
-        let mut caller = Caller::open(at, protocol).await;
-        caller.send(pb::frame::Kind::Close(pb::Close { reason: 1 }));
-        let conn = accepted(&mut b).await;
-        assert_eq!(next(&mut b).await, Event::Frame { conn, frame: Frame::Close(Goodbye::Idle) });
-        let reports = pb::Reports { reports: vec![pb::Report::default(); 300_000] };
-        let payload = Some(pb::Payload { kind: Some(pb::payload::Kind::Reports(reports)) });
-        caller.send(pb::frame::Kind::LinkData(pb::LinkData { payload, ..pb::LinkData::default() }));
-        let error = caller.end().await.unwrap();
-        assert!(error.contains("parts"), "{protocol:?}: {error}");
-        assert_eq!(next(&mut b).await, Event::Closed { conn, loss: Loss::Reset });
-    }
+    let (mut b, at) = listening(8).await;
+    let mut caller = Caller::open(at).await;
+    caller.send(pb::frame::Kind::Close(pb::Close { reason: 1 }));
+    let conn = accepted(&mut b).await;
+    assert_eq!(next(&mut b).await, Event::Frame { conn, frame: Frame::Close(Goodbye::Idle) });
+    let reports = pb::Reports { reports: vec![pb::Report::default(); 300_000] };
+    let payload = Some(pb::Payload { kind: Some(pb::payload::Kind::Reports(reports)) });
+    caller.send(pb::frame::Kind::LinkData(pb::LinkData { payload, ..pb::LinkData::default() }));
+    let error = caller.end().await.unwrap();
+    assert!(error.contains("parts"), "{error}");
+    assert_eq!(next(&mut b).await, Event::Closed { conn, loss: Loss::Reset });
 }

@@ -24,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 use super::{
     ConnectionLimits, Connections, Connector, Transport,
     connector::Target,
-    tests::{DIALLED, TIMEOUT, accepted, next},
+    tests::{DIALLED, OUTDATED_GREETING, TIMEOUT, accepted, next, problems},
 };
 
 /// The files of some nodes.
@@ -67,16 +67,16 @@ async fn listening(tls: Option<PeerTls>) -> (Transport, Address) {
     let at = listener.local_addr().unwrap();
     let listeners = vec![(Network::new("default").unwrap(), listener)];
     (
-        Transport::start(listeners, TIMEOUT, &ConnectionLimits::for_tests(8), connector(tls)).0,
+        Transport::start(listeners, TIMEOUT, &ConnectionLimits::for_tests(8), connector(tls), <_>::default()).0,
         Address::new(&at.to_string()),
     )
 }
 
 fn dialling(tls: Option<PeerTls>) -> Transport {
-    Transport::start(Vec::new(), TIMEOUT, &ConnectionLimits::for_tests(1), connector(tls)).0
+    Transport::start(Vec::new(), TIMEOUT, &ConnectionLimits::for_tests(1), connector(tls), <_>::default()).0
 }
 
-fn hello(node: &str) -> Hello {
+pub(super) fn hello(node: &str) -> Hello {
     let identity = Identity { name: NodeName::new(node).unwrap(), id: NodeId([1; 16]), boot: Boot::default() };
     Hello {
         min_version: 1,
@@ -185,6 +185,20 @@ async fn a_client_cannot_pose_as_a_node() {
     let response = timeout(TIMEOUT, stream.read_to_end(&mut Vec::new())).await.unwrap();
     assert!(response.is_err(), "{response:?}");
     assert_eq!(faults.last(), Some(Fault::Refused("it is not meant for this use (extended key usage)")));
+}
+
+#[tokio::test]
+async fn outdated_caller_gets_advice_in_tls() {
+    let folder = Folder::new("ours");
+    let (b, at) = listening(folder.tls("n2")).await;
+    let config = folder.tls("n1").unwrap().client_config().unwrap();
+    let tcp = TcpStream::connect(at.as_str()).await.unwrap();
+    let mut stream = TlsConnector::from(config).connect("n2".try_into().unwrap(), tcp).await.unwrap();
+    stream.write_all(OUTDATED_GREETING).await.unwrap();
+    let mut response = Vec::new();
+    timeout(TIMEOUT, stream.read_to_end(&mut response)).await.unwrap().unwrap();
+    assert!(response.ends_with(b"upgrade this node to 0.4.0 first"), "{response:?}");
+    assert_eq!(problems(&b).len(), 1);
 }
 
 #[tokio::test]

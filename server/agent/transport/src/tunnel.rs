@@ -9,7 +9,7 @@ use futures_util::{
     stream::{BoxStream, once},
 };
 use quorate_core::types::Address;
-use quorate_proto::peer::v1::{OpenTunnel, TunnelRequest};
+use quorate_proto::peer::v1::{OpenTunnel, TunnelRequest, peer_service_client::PeerServiceClient};
 use tokio::{
     io::{AsyncRead, AsyncWrite, AsyncWriteExt, DuplexStream, WriteHalf},
     sync::{mpsc, oneshot},
@@ -20,8 +20,8 @@ use tonic::Status;
 
 use super::{
     channel::CLOSE_TIMEOUT,
-    connector::{CallError, Client, Connector, Target},
-    http2::RequestStream,
+    connector::{CallError, Connector, Target},
+    http2::{RequestStream, Sender},
 };
 
 /// Timeout for opening a tunnel.
@@ -73,11 +73,11 @@ pub async fn open_tunnel(address: &Address, connector: &Connector, open: OpenTun
     Ok(stream)
 }
 
-async fn call(client: Client, open: OpenTunnel, cancel: CancellationToken) -> Result<ByteStream, Status> {
-    let mut client = match client {
-        Client::Grpc(client) => client,
-        Client::Legacy(client) => return client.tunnel(open).await,
-    };
+async fn call(
+    mut client: PeerServiceClient<Sender>,
+    open: OpenTunnel,
+    cancel: CancellationToken,
+) -> Result<ByteStream, Status> {
     let (stream, outbound, inbound) = pipe(cancel);
     let first = TunnelRequest { open: Some(open), data: Vec::new() };
     let requests = once(ready(first)).chain(outbound.map(|data| TunnelRequest { open: None, data }));

@@ -544,7 +544,7 @@ impl<T: Connections> Driver<T> {
         }
     }
 
-    /// Adds to each channel that is down the reason why it was not trusted. Only the transport knows that reason.
+    /// Adds to each channel that is down the reason why its peer was refused. Only the transport knows that reason.
     fn add_refusal_reasons(&self, node: &mut NodeStatus) {
         let channels = node.link.iter_mut().flat_map(|link| &mut link.channels);
         for channel in channels.filter(|channel| channel.state == ChannelState::Down) {
