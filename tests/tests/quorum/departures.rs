@@ -8,7 +8,7 @@ use quorate::v1::{
     membership_service_client::MembershipServiceClient,
 };
 use quorate_tests::{Agent, BrokenDisk, Cluster, Plan, Probe, services::LONG_TIMEOUTS, wait_until};
-use tonic::Status;
+use tonic::{Status, transport::Channel};
 use tonic_types::StatusExt;
 
 async fn start_ready(size: usize) -> Cluster {
@@ -65,6 +65,21 @@ async fn q7_second_concurrent_leave_that_ends_quorum_is_refused() {
     assert!(!restart(cluster.agent(survivor)).await && !evict(cluster.agent("n1"), survivor).await);
     assert!(leave(cluster.agent(survivor), true).await);
     cluster.wait_for_minority("n1").await;
+}
+
+#[tokio::test]
+async fn q7_no_user_agent_confirms_the_end_of_quorum() {
+    let cluster = start_ready(3).await;
+    assert!(leave(cluster.agent("n3"), false).await);
+    cluster.quorum_of(&["n1", "n2"]).await;
+    let endpoint = Channel::from_shared(format!("http://{}", cluster.agent("n1").api())).unwrap();
+    let channel = endpoint.user_agent("quorate-rust/0.3.0").unwrap().connect_lazy();
+    let (mut members, mut admin) = (MembershipServiceClient::new(channel.clone()), AdminServiceClient::new(channel));
+    let boot_id = admin.get_agent(GetAgentRequest {}).await.unwrap().into_inner().agent.unwrap().boot_id;
+    let restart = RestartAgentRequest { node_name: "n1".into(), boot_id, end_quorum: false };
+    assert!(!is_allowed(admin.restart_agent(restart).await));
+    assert!(!is_allowed(members.evict_node(EvictNodeRequest { node_name: "n2".into(), ..<_>::default() }).await));
+    assert!(!is_allowed(members.leave(LeaveRequest::default()).await));
 }
 
 #[tokio::test]

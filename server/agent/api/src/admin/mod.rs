@@ -18,7 +18,6 @@ use tonic::{Request, Response, Streaming};
 use self::restore::Restore;
 use super::shared::{
     context::{Caller, Handlers, RpcResult, RpcStream},
-    departure::accepts_quorum_loss,
     map, settings,
 };
 
@@ -81,8 +80,7 @@ impl AdminService for Handlers {
 
     async fn restart_agent(&self, request: Request<RestartAgentRequest>) -> RpcResult<RestartAgentResponse> {
         let caller = Caller::of(&request)?;
-        let accepts_end = accepts_quorum_loss(request.get_ref().end_quorum, request.metadata());
-        upgrade::restart(&caller, request.into_inner(), accepts_end).await?;
+        upgrade::restart(&caller, request.into_inner()).await?;
         Ok(Response::new(RestartAgentResponse { header: caller.header() }))
     }
 

@@ -66,14 +66,14 @@ pub(super) async fn get(caller: &Caller, node_filter: &str) -> Result<GetUpgrade
     Ok(GetUpgradeResponse { header: caller.header(), programs, features: all.iter().map(feature).collect() })
 }
 
-pub(super) async fn restart(caller: &Caller, args: RestartAgentRequest, accepts_end: bool) -> Result<(), ApiError> {
-    let RestartAgentRequest { node_name, boot_id, .. } = args;
+pub(super) async fn restart(caller: &Caller, args: RestartAgentRequest) -> Result<(), ApiError> {
+    let RestartAgentRequest { node_name, boot_id, end_quorum } = args;
     let boot = Uuid::parse_str(&boot_id).map_err(|_| ApiError::bad_request("boot_id", "is not a UUID"))?;
     let name = member_name(caller, &node_name)?;
     // A repeated request names a boot that has ended, and restarts nothing.
     let view = caller.handle.view().view;
     let is_boot_ended = view.and_then(|view| Some(view.member(&name)?.identity.boot.id)) != Some(boot.into_bytes());
-    let slot = caller.context.await_departure(&name, DepartureKind::Leave, accepts_end || is_boot_ended).await?;
+    let slot = caller.context.await_departure(&name, DepartureKind::Leave, end_quorum || is_boot_ended).await?;
     // From here on the restart may begin, even if the caller gives up.
     let (context, node) = (Arc::clone(&caller.context), name.clone());
     let restart = tokio::spawn(async move {

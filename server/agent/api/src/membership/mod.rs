@@ -21,7 +21,6 @@ use self::watch::{MembershipWatch, figures_interval};
 use super::shared::{
     context::{Caller, Handlers, RpcResult, RpcStream},
     deadline::with_deadline,
-    departure::accepts_quorum_loss,
     error::ApiError,
     map,
     page::{self, PageTokens},
@@ -72,7 +71,7 @@ fn view(caller: &Caller) -> Result<GetViewResponse, ApiError> {
     })
 }
 
-async fn evict(caller: &Caller, request: EvictNodeRequest, accepts_end: bool) -> Result<EvictNodeResponse, ApiError> {
+async fn evict(caller: &Caller, request: EvictNodeRequest) -> Result<EvictNodeResponse, ApiError> {
     let name = node_name("node_name", &request.node_name)?;
     if request.reason.len() > MAX_REASON_BYTES {
         let problem = format!("has {} bytes; at most {MAX_REASON_BYTES} are allowed", request.reason.len());
@@ -80,7 +79,7 @@ async fn evict(caller: &Caller, request: EvictNodeRequest, accepts_end: bool) ->
     }
     // The core refuses to evict the node itself.
     let is_self = name == caller.info.identity.name;
-    let slot = caller.context.await_departure(&name, DepartureKind::Eviction, accepts_end || is_self).await?;
+    let slot = caller.context.await_departure(&name, DepartureKind::Eviction, request.end_quorum || is_self).await?;
     // From here on the eviction takes effect, even if the caller gives up.
     let (context, evicted) = (Arc::clone(&caller.context), name.clone());
     let eviction = tokio::spawn(async move {
@@ -155,9 +154,8 @@ impl MembershipService for Handlers {
             return Err(ApiError::ClusterState { state: "restarted", text }.into());
         }
         super::hierarchy::check_leave(&caller).await?;
-        let (me, accepts_end) =
-            (&caller.info.identity.name, accepts_quorum_loss(request.get_ref().end_quorum, request.metadata()));
-        let slot = caller.context.await_departure(me, DepartureKind::Leave, accepts_end).await?;
+        let me = &caller.info.identity.name;
+        let slot = caller.context.await_departure(me, DepartureKind::Leave, request.get_ref().end_quorum).await?;
         caller.audit(format!("departure of {me} requested"));
         if caller.handle.epoch() > 0 {
             with_deadline(AUDIT_FLUSH_TIMEOUT, caller.gate.audit.flush()).await;
@@ -173,8 +171,7 @@ impl MembershipService for Handlers {
 
     async fn evict_node(&self, request: Request<EvictNodeRequest>) -> RpcResult<EvictNodeResponse> {
         let caller = Caller::of(&request)?;
-        let accepts_end = accepts_quorum_loss(request.get_ref().end_quorum, request.metadata());
-        Ok(Response::new(evict(&caller, request.into_inner(), accepts_end).await?))
+        Ok(Response::new(evict(&caller, request.into_inner()).await?))
     }
 
     async fn readmit_node(&self, request: Request<ReadmitNodeRequest>) -> RpcResult<ReadmitNodeResponse> {

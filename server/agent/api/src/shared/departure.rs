@@ -19,7 +19,6 @@ use tokio::{
     time::{sleep, timeout},
 };
 use tokio_util::sync::{CancellationToken, DropGuard};
-use tonic::metadata::MetadataMap;
 use uuid::Uuid;
 
 use super::{
@@ -36,19 +35,10 @@ const QUEUE_LABEL: &str = "a planned departure of a node";
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Polling interval for the queue.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// User agents of the releases whose CLI checks quorum itself, and cannot say that the user accepts its end.
-const LEGACY_USER_AGENTS: [&str; 3] = ["quorate-rust/0.1.", "quorate-rust/0.2.", "quorate-rust/0.3."];
 
 /// The permission for one node to depart. Dropping it lets the next caller go ahead.
 #[derive(Debug, Default)]
 pub struct DepartureSlot(Option<DropGuard>);
-
-/// Whether a caller accepts the end of quorum.
-#[must_use]
-pub fn accepts_quorum_loss(end_quorum: bool, metadata: &MetadataMap) -> bool {
-    let agent = metadata.get("user-agent").and_then(|agent| agent.to_str().ok()).unwrap_or_default();
-    end_quorum || LEGACY_USER_AGENTS.iter().any(|release| agent.starts_with(release))
-}
 
 impl Context {
     /// Waits until this member may depart. With `accepts_end`, it may depart at once.
