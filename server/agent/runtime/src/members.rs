@@ -51,7 +51,7 @@ pub async fn call_members<R: TypedRequest>(
     stream::iter(member_names(handle)).map(call).buffered(MAX_CONCURRENT_REQUESTS).collect().await
 }
 
-/// Returns whether a member answers, has current data, and can write to its disk. Of an agent before 0.4.0 only the first is known.
+/// Returns whether a member answers, has current data, and can write to its disk.
 pub async fn can_vote(handle: &Handle, name: &NodeName) -> bool {
     let request = |for_node| ProgramRequest { for_node, only_vote: true, ..ProgramRequest::default() };
     let confirmed = async {
@@ -74,8 +74,7 @@ pub async fn is_any_voter_full(handle: &Handle) -> bool {
     voter_disks(handle).await.iter().any(|disk| matches!(disk, DiskSpace::Full | DiskSpace::AtCapacity))
 }
 
-/// Returns the member with the most recent log, if that is ahead of the log of `own`. Agents before 0.4.0 do not report
-/// their logs.
+/// Returns the member with the most recent log, if that is ahead of the log of `own`.
 ///
 /// # Errors
 /// The name of a member that did not respond.

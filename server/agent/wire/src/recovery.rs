@@ -36,7 +36,7 @@ pub(super) fn message_to_pb(message: &RecoveryMessage) -> pb::RecoveryTalk {
             let participants = participants.iter().map(participant_to_pb).collect();
             let units = units.iter().map(unit_to_pb).collect();
             let networks = networks.iter().map(network_to_pb).collect();
-            let safety = safety.as_deref().map(safety::node_to_pb);
+            let safety = Some(safety::node_to_pb(safety));
             (epoch, Talk::Standing(pb::Standing { leaving: *leaving, units, participants, networks, safety }))
         }
         RecoveryMessage::Definitions { epoch, services } => {
@@ -67,7 +67,7 @@ pub(super) fn message(from: pb::RecoveryTalk) -> Result<RecoveryMessage, WireErr
             networks: list("standing.networks", from.networks, network)?.into_iter().collect::<Networks>(),
             units: list("standing.units", from.units, unit)?,
             participants: list("standing.participants", from.participants, participant)?,
-            safety: from.safety.map(safety::node).transpose()?.map(Box::new),
+            safety: Box::new(safety::node(required("standing.safety", from.safety)?)?),
         }),
         Talk::Definitions(from) => {
             RecoveryMessage::Definitions { epoch, services: list("definitions", from.services, service)? }
@@ -76,7 +76,7 @@ pub(super) fn message(from: pb::RecoveryTalk) -> Result<RecoveryMessage, WireErr
             epoch,
             stage: stage(from.stage, from.level)?,
             units: list("orders.units", from.units, order)?,
-            node: Box::new(safety::orders(from.node.unwrap_or_default())?),
+            node: Box::new(safety::orders(required("orders.node", from.node)?)?),
             reset_failures: list("orders.forget", from.forget, slot)?,
             participants: list("orders.participants", from.participants, |from| Ok((from.id, phase(from.phase)?)))?,
             lost_tickets: service_names("orders.lost_tickets", from.lost_tickets)?,
@@ -160,7 +160,7 @@ fn unit(from: pb::UnitReport) -> Result<UnitReport, WireError> {
         late: from.late,
         in_maintenance: from.kept,
         unattended: from.unattended,
-        safety: safety::unit(from.safety.unwrap_or_default()),
+        safety: safety::unit(required("unit.safety", from.safety)?),
     })
 }
 
@@ -250,7 +250,7 @@ fn order(from: pb::UnitOrder) -> Result<UnitOrder, WireError> {
         start: from.start,
         keep: from.keep,
         failback: from.failback,
-        guard: safety::guard(from.guard.unwrap_or_default()),
+        guard: safety::guard(required("order.guard", from.guard)?),
     })
 }
 
@@ -267,7 +267,7 @@ mod tests {
     };
     use quorate_proto::v1::{self, service::Kind};
 
-    use super::{definition, message, message_to_pb, pb};
+    use super::{definition, message, message_to_pb, pb, safety};
 
     fn slot(index: u32) -> Slot {
         Slot { service: ServiceName::new("web").unwrap(), index }
@@ -352,12 +352,14 @@ mod tests {
             stop_within,
             token: Some(Token { epoch, counter: 3 }),
         }];
+        let (node_id, boot_id) = (vec![1; 16], vec![2; 16]);
+        let identity = Some(pb::Identity { name: "n1".into(), node_id, boot_count: 1, boot_id });
         let mut all = vec![
             RecoveryMessage::TicketRequest { epoch, sent_at: asked },
             RecoveryMessage::TicketLeases { epoch, sent_at: asked, leases },
             RecoveryMessage::StatusRequest { epoch, view },
             RecoveryMessage::StatusReport(StatusReport {
-                safety: None,
+                safety: Box::new(safety::node(pb::NodeSafety { identity, ..<_>::default() }).unwrap()),
                 epoch,
                 leaving: true,
                 networks,
@@ -383,6 +385,10 @@ mod tests {
         let services = vec![pb::VersionedService { version: 1, definition: vec![255], revision: 1 }];
         let definitions = pb::recovery_talk::Talk::Definitions(pb::Definitions { services });
         assert!(message(pb::RecoveryTalk { epoch: 1, talk: Some(definitions) }).is_err());
+        assert!(
+            message(pb::RecoveryTalk { epoch: 1, talk: Some(pb::recovery_talk::Talk::Standing(<_>::default())) })
+                .is_err()
+        );
         let orders = pb::recovery_talk::Talk::Orders(pb::Orders { stage: 99, ..<_>::default() });
         assert!(message(pb::RecoveryTalk { epoch: 1, talk: Some(orders) }).is_err());
     }

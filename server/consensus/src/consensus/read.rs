@@ -104,7 +104,7 @@ impl<M: Machine> Consensus<M> {
         last.1
     }
 
-    /// Returns whether a majority has the term of this leader. To an agent of an earlier release, a probe is a heartbeat.
+    /// Returns whether a majority has the term of this leader.
     async fn probe(&self, running: &ActiveRaft<M>) -> bool {
         let Some(lead) = self.lead(running).await else { return false };
         let probe =

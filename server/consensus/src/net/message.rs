@@ -60,7 +60,6 @@ pub(crate) struct Candidacy {
     pub vote: Vote,
     pub last_log_id: Option<LogId>,
     /// Whether the leader of the previous term has asked the candidate to take over.
-    #[serde(default)]
     leadership_transfer: bool,
 }
 

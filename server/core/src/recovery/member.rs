@@ -65,7 +65,7 @@ pub(super) const AWAITS_OPERATOR: &str = "its node was lost, and an operator mus
 #[derive(Clone, Hash, Debug)]
 pub struct Member {
     /// Node-wide part of the status report: identity, probe results, fence job results and watchdog state.
-    safety: NodeSafety,
+    pub(super) safety: NodeSafety,
     /// The last orders for the node as a whole.
     orders: NodeOrders,
     /// The probes under way.
@@ -547,7 +547,7 @@ impl Member {
         let (leaving, units, participants) = (self.leaving, self.units(), self.participants.reports());
         let networks = self.networks.clone();
         let report =
-            StatusReport { epoch, leaving, networks, units, participants, safety: Some(Box::new(self.safety.clone())) };
+            StatusReport { epoch, leaving, networks, units, participants, safety: Box::new(self.safety.clone()) };
         Some((primary, RecoveryMessage::StatusReport(report)))
     }
 

@@ -181,6 +181,7 @@ pub struct MemberRecord {
     pub(super) has_reported: bool,
     pub(super) units: BTreeMap<Slot, UnitReport>,
     pub(super) participants: Vec<ParticipantReport>,
+    /// None until the member has reported.
     safety: Option<Box<NodeSafety>>,
     /// The time for which each of the member's services waits for dependents.
     stop_delays: BTreeMap<ServiceName, Duration>,

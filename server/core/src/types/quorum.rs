@@ -197,7 +197,7 @@ pub enum DiskFault {
 /// The ability of a node to hold the seat of its site. Only the primary holds it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub enum SeatAbility {
-    /// The node runs an earlier release.
+    /// The node has not reported it.
     #[default]
     Unknown,
     /// The node is not configured for a cluster of clusters.

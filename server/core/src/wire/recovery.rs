@@ -55,7 +55,7 @@ pub struct TicketLease {
     pub left: Duration,
     /// The time after `left` within which the ticket's services must have stopped.
     pub stop_within: Duration,
-    /// The fencing token of the ticket; none from an earlier release.
+    /// The fencing token of the ticket, if the seat knows it.
     pub token: Option<Token>,
 }
 
@@ -72,8 +72,8 @@ pub struct StatusReport {
     pub units: Vec<UnitReport>,
     /// The participants on this node.
     pub participants: Vec<ParticipantReport>,
-    /// Further details; none from an earlier release.
-    pub safety: Option<Box<NodeSafety>>,
+    /// Further details.
+    pub safety: Box<NodeSafety>,
 }
 
 /// The status of one instance.
@@ -100,7 +100,7 @@ pub struct UnitReport {
     pub unattended: bool,
     /// The fencing token under which it runs, if any.
     pub token: Option<Token>,
-    /// The ticket of the definition with which it runs; none from an earlier release.
+    /// The ticket of the definition with which it runs, if that has one.
     pub ticket: Option<ServiceName>,
     /// Reason why the instance waits, or why it ended last, as text of at most 256 bytes.
     pub reason: String,

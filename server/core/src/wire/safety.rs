@@ -1,4 +1,4 @@
-//! The parts of reports and orders that serve fencing, probes and ordered stops. Earlier releases send the defaults.
+//! The parts of reports and orders that serve fencing, probes and ordered stops.
 //! A *unit* is an instance on a node. A *duty* is the stored record that it may run there. A *probe* checks whether the
 //! resource of a service is active on a node. A *stray* is an instance that runs although this agent did not start it.
 

@@ -2,7 +2,7 @@
 
 use quorate_agent_runtime::{
     driver::Handle,
-    requests::{Obstacle, RequestError, admission::AdmissionResult},
+    requests::{RequestError, admission::AdmissionResult},
 };
 use quorate_core::types::NodeName;
 use quorate_proto::store::v1::{AdmissionRefusal as Refusal, Author, admission_request::Kind};
@@ -13,8 +13,6 @@ use quorate_proto::store::v1::{AdmissionRefusal as Refusal, Author, admission_re
 /// The reason why the request was refused, or has no answer.
 pub async fn ask(handle: &Handle, to: Option<NodeName>, kind: Kind, author: Option<Author>) -> AdmissionResult {
     handle.request_as(author, to, kind).await.map_err(|failure| match failure {
-        // An agent of an earlier release does not know the request.
-        RequestError::NotDone(Obstacle::NotLeader) => Refusal::NotConfigured,
         RequestError::NotDone(_) => Refusal::Unavailable,
         RequestError::Refused(_) => Refusal::Outdated,
         RequestError::OutcomeUnknown | RequestError::Internal(_) => Refusal::Uncertain,

@@ -90,7 +90,7 @@ impl KeyDistributor<'_> {
         }
     }
 
-    /// Checks that all nodes with a log take part: an agent of an earlier release would skip the changes of the registry.
+    /// Checks that all nodes with a log are configured for the cluster's own CA.
     async fn probe(&self, status: &QuorumStatus) -> Result<(), String> {
         for node in status.voters.iter().map(|voter| &voter.name).chain(&status.copies) {
             ask(self.handle, Some(node.clone()), RequestKind::Probe(true), None).await.map_err(|_| {

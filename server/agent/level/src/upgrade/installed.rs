@@ -33,8 +33,7 @@ pub struct Description {
     min_protocol_version: u32,
     max_protocol_version: u32,
     features: u64,
-    /// None from a program before 0.4.0.
-    pub(super) setup: Option<Setup>,
+    pub(super) setup: Setup,
 }
 
 impl Description {
@@ -47,7 +46,7 @@ impl Description {
             min_protocol_version: MIN_VERSION,
             max_protocol_version: MAX_VERSION,
             features,
-            setup: Some(config.into()),
+            setup: config.into(),
         }
     }
 
@@ -91,7 +90,7 @@ pub(super) async fn describe(path: &Path) -> Result<Description, String> {
         Ok(output) => output.map_err(|cause| format!("{program} cannot be run: {cause}"))?,
         Err(_) => return Err(format!("{program} did not check the configuration within {DESCRIBE_TIMEOUT:?}")),
     };
-    serde_json::from_slice(&output.stdout).ok().filter(|_| output.status.success()).ok_or_else(|| {
+    if !output.status.success() {
         let (errors, status) = (String::from_utf8_lossy(&output.stderr), output.status.to_string());
         // An error in a file has its place in the first line, and its cause in the last.
         let mut lines = errors.lines().filter(|line| !line.trim().is_empty());
@@ -101,8 +100,9 @@ pub(super) async fn describe(path: &Path) -> Result<Description, String> {
             .chars()
             .take(MAX_ERROR_CHARS)
             .collect();
-        format!("{program} would not start: {error}")
-    })
+        return Err(format!("{program} would not start: {error}"));
+    }
+    serde_json::from_slice(&output.stdout).map_err(|_| format!("{program} is no agent of 0.4.0 or later"))
 }
 
 #[cfg(test)]
@@ -113,7 +113,8 @@ mod tests {
     fn a_program_fits_with_a_common_protocol_and_all_features_in_use() {
         let problem = |min_version: u32, used| {
             let text = format!(
-                r#"{{"version": "9.0.0", "min_protocol_version": {min_version}, "max_protocol_version": 99, "features": 1, "later": 1}}"#
+                r#"{{"version": "9.0.0", "min_protocol_version": {min_version}, "max_protocol_version": 99, "features": 1, "later": 1,
+                    "setup": {{"cluster": "c", "node_name": "n1", "data_dir": "/data", "listens": []}}}}"#
             );
             serde_json::from_str::<Description>(&text).unwrap().incompatibility("the cluster", used).unwrap_or_default()
         };

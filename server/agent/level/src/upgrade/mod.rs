@@ -89,7 +89,7 @@ async fn describe_program(context: &Context, setup: &Setup, seat: Option<&str>) 
             let conflict = description
                 .incompatibility("the cluster", used)
                 .or_else(|| description.incompatibility("the cluster of clusters", upper_features));
-            let conflict = conflict.or_else(|| description.setup.as_ref()?.incompatibility(setup));
+            let conflict = conflict.or_else(|| description.setup.incompatibility(setup));
             (description.version, conflict.unwrap_or_default())
         }
         Err(error) => (String::new(), error),

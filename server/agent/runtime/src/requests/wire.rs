@@ -11,7 +11,7 @@ use quorate_agent_wire::{
 use quorate_consensus::{NodeId, VoterTerm};
 use quorate_core::{
     quorum::DeliveryError,
-    values::{LeaseTimes, Limit, MAX_TOTAL_BYTES, MAX_VALUES, Outcome, RevisionUnavailable},
+    values::{LeaseTimes, Limit, Outcome, RevisionUnavailable},
 };
 use quorate_proto::store::v1::{self as pb, leader_answer, leader_request, values_answer, values_request};
 
@@ -163,11 +163,6 @@ fn decode_values_request(kind: values_request::Kind, held: Vec<pb::HeldName>) ->
 fn encode_values_response(response: ValuesResponse) -> pb::ValuesAnswer {
     use values_answer::Kind;
     let (revision, kind) = match response {
-        // Release 0.3.0 knows these outcomes in this form.
-        ValuesResponse::Change(Outcome::NotHeld) => (0, Kind::NotHeld(String::new())),
-        ValuesResponse::Change(Outcome::Limit(Limit::Values)) => (0, Kind::FullCount(MAX_VALUES)),
-        ValuesResponse::Change(Outcome::Limit(Limit::Bytes)) => (0, Kind::FullBytes(MAX_TOTAL_BYTES)),
-        ValuesResponse::Change(Outcome::Limit(Limit::Disk)) => (0, Kind::FullBytes(0)),
         ValuesResponse::Change(outcome) => (0, Kind::Outcome(values::outcome_to_pb(&outcome))),
         ValuesResponse::Read(Ok(page)) => (page.revision, Kind::Page(values::page_to_pb(&page))),
         ValuesResponse::Read(Err(RevisionUnavailable { oldest, newest })) => (newest, Kind::OldestRevision(oldest)),
@@ -187,6 +182,7 @@ fn encode_values_response(response: ValuesResponse) -> pb::ValuesAnswer {
 fn decode_values_response(pb::ValuesAnswer { revision, kind }: pb::ValuesAnswer) -> Result<ValuesResponse, WireError> {
     use values_answer::Kind;
     Ok(match kind.ok_or(WireError::Missing("answer.kind"))? {
+        // Agents of 0.4.0 send these three. They also read the same outcomes as `Kind::Outcome`.
         Kind::NotHeld(_) => ValuesResponse::Change(Outcome::NotHeld),
         Kind::FullCount(_) => ValuesResponse::Change(Outcome::Limit(Limit::Values)),
         Kind::FullBytes(limit) => {
@@ -223,6 +219,20 @@ mod tests {
             assert_eq!(decode_reply(Ok(encode_reply(reply.clone()))), reply);
         }
         assert_eq!(decode_reply(Err(DeliveryError::Lost)), Err(RequestError::OutcomeUnknown));
+    }
+
+    #[test]
+    fn outcomes_are_read_in_the_forms_of_0_4_0() {
+        use values_answer::Kind;
+        for (kind, outcome) in [
+            (Kind::NotHeld(String::new()), Outcome::NotHeld),
+            (Kind::FullCount(1), Outcome::Limit(Limit::Values)),
+            (Kind::FullBytes(1), Outcome::Limit(Limit::Bytes)),
+            (Kind::FullBytes(0), Outcome::Limit(Limit::Disk)),
+        ] {
+            let response = decode_values_response(pb::ValuesAnswer { revision: 0, kind: Some(kind) });
+            assert_eq!(response, Ok(ValuesResponse::Change(outcome)));
+        }
     }
 
     #[test]

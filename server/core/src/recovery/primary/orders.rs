@@ -323,7 +323,7 @@ impl Primary {
             |participant: &ParticipantReport| self.phase_for(participant, last_phase(participant), node, &plan.units);
         let participants = member.participants.iter().map(|participant| (participant.id, phase(participant))).collect();
         let live = member.units.values().filter(|unit| unit.state.is_live());
-        let needed = live.filter_map(|unit| self.reported_ticket(unit).cloned());
+        let needed = live.filter_map(|unit| unit.ticket.clone());
         let lost: BTreeSet<ServiceName> = needed.filter(|ticket| self.has_lost_ticket(ticket)).collect();
         let lost = lost.into_iter().collect();
         let may_lack_timeout =

@@ -54,9 +54,7 @@ impl Primary {
         if let Some(members) = &mut self.unconfirmed_members {
             members.remove(from);
         }
-        if let Some(safety) = &report.safety {
-            self.fencer.on_report(now, from, &safety.results);
-        }
+        self.fencer.on_report(now, from, &report.safety.results);
         self.pending.reports.insert(from.clone(), report);
         if member.has_reported { self.evaluate_due_reports(now) } else { self.evaluate_reports(now) }
     }
@@ -81,8 +79,8 @@ impl Primary {
         (member.host.leaving, member.host.networks) = (report.leaving, report.networks);
         member.participants = report.participants;
         member.units = report.units.into_iter().map(|unit| (unit.slot.clone(), unit)).collect();
-        self.shuts_down |= report.safety.as_ref().is_some_and(|safety| safety.shuts_down);
-        member.safety = report.safety;
+        self.shuts_down |= report.safety.shuts_down;
+        member.safety = Some(report.safety);
         let is_unchanged =
             |unit: &UnitReport| matches!(unit.state, UnitState::Starting | UnitState::Ready | UnitState::Failed);
         self.restarts.retain(|(slot, node)| node != from || member.units.get(slot).is_some_and(is_unchanged));

@@ -97,13 +97,12 @@ impl Primary {
             for unit in member.units.values().filter(|unit| unit.state != UnitState::Failed) {
                 // The current definitions may give the instance another ticket, or that of its group, so both count.
                 let defined = self.defined_ticket(&unit.slot);
-                for ticket in self.reported_ticket(unit).into_iter().chain(defined.filter(|_| unit.state.is_live())) {
+                for ticket in unit.ticket.iter().chain(defined.filter(|_| unit.state.is_live())) {
                     survey.in_use.insert(ticket.clone());
                     if unit.safety.is_stuck {
                         survey.failed_stops.insert(ticket.clone(), unit.slot.service.clone());
                     }
                 }
-                survey.has_unknown_process |= member.safety.is_none() && unit.state.is_live() && !self.is_current(unit);
             }
         }
         for (slot, duty) in &self.catalog.fencing.duties {

@@ -40,8 +40,7 @@ impl Primary {
     /// Resets the failed attempts of the services of a ticket.
     fn reset_failures(&mut self, ticket: &ServiceName) {
         let units = self.reported_units();
-        let failed =
-            units.filter(|(unit, _)| unit.state == UnitState::Failed && self.reported_ticket(unit) == Some(ticket));
+        let failed = units.filter(|(unit, _)| unit.state == UnitState::Failed && unit.ticket.as_ref() == Some(ticket));
         let failed: BTreeSet<_> = failed.map(|(unit, node)| (unit.slot.clone(), node.clone())).collect();
         self.restarts.extend(failed);
     }
@@ -67,11 +66,6 @@ impl Primary {
     pub(super) fn has_lost_ticket(&self, ticket: &ServiceName) -> bool {
         let has = |tickets: &Tickets| tickets.held.contains(ticket) || tickets.ending.contains(ticket);
         self.tickets.as_ref().is_some_and(|tickets| !has(tickets))
-    }
-
-    /// Returns the ticket under which an instance runs. A member of an earlier release does not report it.
-    pub(super) fn reported_ticket<'a>(&'a self, unit: &'a UnitReport) -> Option<&'a ServiceName> {
-        unit.ticket.as_ref().or_else(|| self.catalog.services.get(&unit.slot.service)?.ticket.as_ref())
     }
 
     /// Adds the seats' reports about their sites. A site keeps its ticket regardless of the ticket's `needs`.

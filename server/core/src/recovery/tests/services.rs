@@ -422,8 +422,8 @@ fn r1_participant_recovers_only_after_prepare() {
     }
     assert_eq!(cluster.stage(), Stage::Recovered);
     let member = &cluster.nodes[&host].member;
-    let (units, participants) = (member.units(), member.participants.reports());
-    let before = StatusReport { safety: None, epoch, leaving: false, networks: Networks::new(), units, participants };
+    let (units, participants, safety) = (member.units(), member.participants.reports(), member.safety.clone().into());
+    let before = StatusReport { safety, epoch, leaving: false, networks: Networks::new(), units, participants };
     cluster.take_log();
     cluster.end_process(&node("n1"), &slot("db"), "killed");
     assert_eq!(cluster.take_log(), ["n2: program 1 Prepare"]);

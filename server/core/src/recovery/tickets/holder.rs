@@ -37,7 +37,7 @@ pub struct TicketRun {
     pub generation: u64,
     /// Level of the ticket.
     pub level: u32,
-    /// Fencing token of the ticket; none if a seat of an earlier release has received it.
+    /// Fencing token of the ticket; none if an earlier seat has left no name with it.
     pub token: Option<Token>,
 }
 
