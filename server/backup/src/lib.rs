@@ -6,7 +6,8 @@
 //!   block = length, 4 bytes | CRC-32, 4 bytes | a piece of the values
 //! ```
 //!
-//! The head announces the values with a checksum over all pieces. Before 0.4.0 it did not, and a file without values ended after it.
+//! The head announces the values with a checksum over all pieces. In data formats 1 and 2 it does not, and a file without
+//! values ends after it.
 
 mod decoder;
 #[cfg(test)]
@@ -62,13 +63,13 @@ pub struct Summary {
     pub program_version: String,
     /// Highest epoch.
     pub epoch: u64,
-    /// Number of values; none if a file of a release before 0.4.0 ends after its head.
+    /// Number of values; none if a file of data format 1 or 2 ends after its head.
     pub value_count: Option<u64>,
-    /// Revision of the values; none before 0.4.0.
+    /// Revision of the values; none in data formats 1 and 2.
     pub revision: Option<u64>,
     /// Whether the agent could not confirm that its copy was current.
     pub stale: bool,
-    /// Revision of the keys of etcd's clients; 0 before 0.4.0.
+    /// Revision of the keys of etcd's clients; 0 in data formats 1 and 2.
     pub etcd_revision: u64,
     /// Number of leases of etcd's clients.
     pub etcd_lease_count: u64,

@@ -197,7 +197,7 @@ fn bound_names(node: &NodeReader<'_>, secret: Secret) -> Option<(SessionId, Name
     Some((session.id, session.names.iter().filter_map(value).collect()))
 }
 
-/// Returns the path and the value of a name. Earlier releases refuse a record with further fields, so the token has its own name.
+/// Returns the path and the value of a name. A seat refuses a record with unknown fields, so the token has its own name.
 fn encode_name(name: TicketName<'_>) -> Option<(Path, Arc<[u8]>)> {
     let (path, value) = match name {
         TicketName::Run(path, slot, TicketRun { run, service, generation, level, .. }) => {

@@ -8,5 +8,5 @@ pub const JOURNAL: &str = "database.journal";
 pub const WATERMARK: &str = "database.watermark";
 /// Format of the file while its journal is in use: this version knows it, and all before it.
 pub(super) const JOURNAL_FORMAT: u32 = 2;
-/// Format of the file after an orderly end, as of commit b8a8264: it has everything, without a journal.
+/// Format of the file after an orderly end: it has everything, without a journal.
 pub(super) const CLOSED_FORMAT: u32 = 1;

@@ -38,7 +38,7 @@ pub struct AccessKey {
     pub hash: [u8; 32],
     /// When it expires.
     pub expires: WallTime,
-    /// The lifetime that the key was created with; none for a key of an earlier release.
+    /// The lifetime that the key was created with; none for a key of data format 2.
     pub lifetime: Option<Duration>,
 }
 

@@ -24,7 +24,7 @@ pub const MAX_ADDRESSES: usize = 1000;
 /// Maximum length of an address in bytes: a host name and a port.
 const MAX_ADDRESS_BYTES: usize = 261;
 
-/// The text between an address and its owner, in a comment. Agents before 0.4.0 skip such a line.
+/// The text between an address and its owner, in a comment.
 const OWNED_BY: &str = " is or was the address of ";
 
 /// The member that had each address last.
