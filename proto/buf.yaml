@@ -10,3 +10,7 @@ breaking:
   use: [FILE, PACKAGE_MESSAGE_NO_DELETE]
   ignore_only:
     MESSAGE_NO_DELETE: [quorate/peer]
+    # The schema of 0.4.0 has six types here that it uses only with earlier releases. Delete both lines when `released.binpb`
+    # is that of a later release.
+    PACKAGE_MESSAGE_NO_DELETE: [quorate/peer/v1/peer.proto]
+    ENUM_NO_DELETE: [quorate/peer/v1/peer.proto]

@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use quorate_core::values::{Machine, StorageError, Table};
+use quorate_core::values::{Machine, StorageError};
 use quorate_paged_store::{ChecksummedStorage, Files, temporary_name};
 use redb::{Database, StorageBackend, backends::InMemoryBackend};
 
