@@ -2122,7 +2122,7 @@ pub struct Standing {
     /// State of the node's networks.
     #[prost(message, repeated, tag = "4")]
     pub networks: ::prost::alloc::vec::Vec<NetworkReach>,
-    /// Further details; unset from an agent without the feature `fencing`.
+    /// Further details.
     #[prost(message, optional, tag = "5")]
     pub safety: ::core::option::Option<NodeSafety>,
 }
@@ -3229,69 +3229,6 @@ impl ::prost::Name for TunnelResponse {
         "/quorate.peer.v1.TunnelResponse".into()
     }
 }
-/// One message in the framing of 0.2.0 and 0.3.0, which agents use only with peers of these releases. Its length in bytes
-/// comes before it, as four bytes with the highest first; at most 16 MiB.
-///
-/// The caller begins with `open` or `end_holder`.
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct PeerMessage {
-    /// Content of the message.
-    #[prost(oneof = "peer_message::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 20, 21")]
-    pub kind: ::core::option::Option<peer_message::Kind>,
-}
-/// Nested message and enum types in `PeerMessage`.
-pub mod peer_message {
-    /// Content of the message.
-    #[derive(Clone, PartialEq, ::prost::Oneof)]
-    pub enum Kind {
-        /// First message of the caller: opens a channel.
-        #[prost(message, tag = "1")]
-        Open(super::OpenChannel),
-        /// First message of the answering agent: the channel is open.
-        #[prost(message, tag = "2")]
-        Opened(super::ChannelOpened),
-        /// Frame of an open channel, in either direction.
-        ///
-        /// The first frame of the caller is a Hello. The other agent answers with a Welcome, or with a Refuse, after which the
-        /// channel ends.
-        #[prost(message, tag = "3")]
-        Frame(super::Frame),
-        /// Only message of the caller: reports that an instance of a service has ended after its agent was killed, so that
-        /// another node can start it at once. The process that ran the instance sends this, and repeats it at another agent if
-        /// that fails.
-        #[prost(message, tag = "4")]
-        EndHolder(super::EndHolderRequest),
-        /// Answer to `end_holder`.
-        #[prost(message, tag = "5")]
-        HolderEnded(super::EndHolderResponse),
-        /// Last message of an agent that ends the connection because of an error.
-        #[prost(message, tag = "6")]
-        Failure(super::Failure),
-        /// Only message of the caller: asks for a way to the seat that represents this cluster in a cluster of clusters.
-        #[prost(message, tag = "7")]
-        OpenTunnel(super::OpenTunnel),
-        /// Answer to `open_tunnel`. Everything after it belongs to the connection to the seat.
-        #[prost(message, tag = "8")]
-        TunnelOpened(super::TunnelOpened),
-        /// Only message of the caller, and only in TLS: an encoded `quorate.store.v1.AdmissionRequest`. A caller without a
-        /// certificate may send nothing else.
-        #[prost(bytes, tag = "20")]
-        AdmissionRequest(::prost::alloc::vec::Vec<u8>),
-        /// Answer to `admission_request`: an encoded `quorate.store.v1.AdmissionAnswer`.
-        #[prost(bytes, tag = "21")]
-        AdmissionAnswer(::prost::alloc::vec::Vec<u8>),
-    }
-}
-impl ::prost::Name for PeerMessage {
-    const NAME: &'static str = "PeerMessage";
-    const PACKAGE: &'static str = "quorate.peer.v1";
-    fn full_name() -> ::prost::alloc::string::String {
-        "quorate.peer.v1.PeerMessage".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/quorate.peer.v1.PeerMessage".into()
-    }
-}
 /// Asks for a way to the seat, which the primary has.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct OpenTunnel {
@@ -3310,65 +3247,6 @@ impl ::prost::Name for OpenTunnel {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.peer.v1.OpenTunnel".into()
-    }
-}
-/// There is a way to the seat.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct TunnelOpened {}
-impl ::prost::Name for TunnelOpened {
-    const NAME: &'static str = "TunnelOpened";
-    const PACKAGE: &'static str = "quorate.peer.v1";
-    fn full_name() -> ::prost::alloc::string::String {
-        "quorate.peer.v1.TunnelOpened".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/quorate.peer.v1.TunnelOpened".into()
-    }
-}
-/// Opens a channel, which carries frames in both directions until the connection ends.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct OpenChannel {}
-impl ::prost::Name for OpenChannel {
-    const NAME: &'static str = "OpenChannel";
-    const PACKAGE: &'static str = "quorate.peer.v1";
-    fn full_name() -> ::prost::alloc::string::String {
-        "quorate.peer.v1.OpenChannel".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/quorate.peer.v1.OpenChannel".into()
-    }
-}
-/// The channel is open.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ChannelOpened {}
-impl ::prost::Name for ChannelOpened {
-    const NAME: &'static str = "ChannelOpened";
-    const PACKAGE: &'static str = "quorate.peer.v1";
-    fn full_name() -> ::prost::alloc::string::String {
-        "quorate.peer.v1.ChannelOpened".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/quorate.peer.v1.ChannelOpened".into()
-    }
-}
-/// Error that ends a connection.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Failure {
-    /// Reason for programs.
-    #[prost(enumeration = "FailureReason", tag = "1")]
-    pub reason: i32,
-    /// Text for the log.
-    #[prost(string, tag = "2")]
-    pub text: ::prost::alloc::string::String,
-}
-impl ::prost::Name for Failure {
-    const NAME: &'static str = "Failure";
-    const PACKAGE: &'static str = "quorate.peer.v1";
-    fn full_name() -> ::prost::alloc::string::String {
-        "quorate.peer.v1.Failure".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/quorate.peer.v1.Failure".into()
     }
 }
 /// Reports that an instance of a service has ended.
@@ -4676,43 +4554,6 @@ impl ::prost::Name for Answer {
         "/quorate.peer.v1.Answer".into()
     }
 }
-/// Reason for an error that ends a connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
-#[repr(i32)]
-pub enum FailureReason {
-    /// Not used.
-    Unspecified = 0,
-    /// A message could not be read, or has no place there.
-    Unreadable = 1,
-    /// The instance of the service no longer held its lock.
-    NotHeld = 2,
-    /// The agent could not answer; another one may.
-    Unavailable = 3,
-}
-impl FailureReason {
-    /// String value of the enum field names used in the ProtoBuf definition.
-    ///
-    /// The values are not transformed in any way and thus are considered stable
-    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
-    pub fn as_str_name(&self) -> &'static str {
-        match self {
-            Self::Unspecified => "FAILURE_REASON_UNSPECIFIED",
-            Self::Unreadable => "FAILURE_REASON_UNREADABLE",
-            Self::NotHeld => "FAILURE_REASON_NOT_HELD",
-            Self::Unavailable => "FAILURE_REASON_UNAVAILABLE",
-        }
-    }
-    /// Creates an enum from field names used in the ProtoBuf definition.
-    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
-        match value {
-            "FAILURE_REASON_UNSPECIFIED" => Some(Self::Unspecified),
-            "FAILURE_REASON_UNREADABLE" => Some(Self::Unreadable),
-            "FAILURE_REASON_NOT_HELD" => Some(Self::NotHeld),
-            "FAILURE_REASON_UNAVAILABLE" => Some(Self::Unavailable),
-            _ => None,
-        }
-    }
-}
 /// Why an agent refuses a channel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -5117,8 +4958,8 @@ pub mod peer_service_client {
         /// Reports that an instance of a service has ended after its agent was killed, so that another node can start it at once.
         /// The runner of the instance makes this call, and repeats it at another agent if it fails.
         ///
-        /// Errors: INVALID_ARGUMENT if the request is of another kind, FAILED_PRECONDITION if the instance no longer held its
-        /// lock, UNAVAILABLE if the agent could not answer.
+        /// Errors: INVALID_ARGUMENT if the request is of another kind or has no `node_id`, FAILED_PRECONDITION if the instance no
+        /// longer held its lock, UNAVAILABLE if the agent could not answer.
         pub async fn end_holder(
             &mut self,
             request: impl tonic::IntoRequest<super::EndHolderRequest>,
@@ -5226,8 +5067,8 @@ pub mod peer_service_server {
         /// Reports that an instance of a service has ended after its agent was killed, so that another node can start it at once.
         /// The runner of the instance makes this call, and repeats it at another agent if it fails.
         ///
-        /// Errors: INVALID_ARGUMENT if the request is of another kind, FAILED_PRECONDITION if the instance no longer held its
-        /// lock, UNAVAILABLE if the agent could not answer.
+        /// Errors: INVALID_ARGUMENT if the request is of another kind or has no `node_id`, FAILED_PRECONDITION if the instance no
+        /// longer held its lock, UNAVAILABLE if the agent could not answer.
         async fn end_holder(
             &self,
             request: tonic::Request<super::EndHolderRequest>,

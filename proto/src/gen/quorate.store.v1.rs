@@ -1787,13 +1787,13 @@ pub struct Backup {
     /// Time of the backup, in milliseconds since 1970.
     #[prost(uint64, tag = "3")]
     pub made_unix_millis: u64,
-    /// Version of the program that made the backup, such as "0.1.0".
+    /// Version of the program that made the backup, such as "0.5.0".
     #[prost(string, tag = "4")]
     pub program_version: ::prost::alloc::string::String,
     /// The cluster database.
     #[prost(message, optional, tag = "5")]
     pub database: ::core::option::Option<Database>,
-    /// The part with the durable values that must follow; unset before 0.4.0.
+    /// The part with the durable values that must follow; unset in formats 1 and 2.
     #[prost(message, optional, tag = "6")]
     pub values: ::core::option::Option<BackupValues>,
     /// True if the agent could not confirm that its copy was current.
@@ -1916,8 +1916,7 @@ pub struct ProgramRequest {
     /// The member restarts if it has this boot id, and its installed program can start. Empty for a question.
     #[prost(string, tag = "2")]
     pub restart_boot_id: ::prost::alloc::string::String,
-    /// Asks only whether the member can vote. The answer is an empty `program` if it can, otherwise `no_quorum`. Agents before
-    /// 0.4.0 answer with their program.
+    /// Asks only whether the member can vote. The answer is an empty `program` if it can, otherwise `no_quorum`.
     #[prost(bool, tag = "3")]
     pub only_vote: bool,
 }
@@ -2288,7 +2287,7 @@ impl ::prost::Name for DatabasePiece {
 /// The response of the leader.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LeaderAnswer {
-    /// With `unknown`: a fault of the answering node, which a retry does not cure. Agents before 0.4.0 ignore it.
+    /// With `unknown`: a fault of the answering node, which a retry does not cure.
     #[prost(string, tag = "22")]
     pub internal_error: ::prost::alloc::string::String,
     /// The response.
@@ -3487,13 +3486,13 @@ pub mod values_answer {
         /// Changes since the requested revision.
         #[prost(message, tag = "4")]
         News(super::ValuesNews),
-        /// The name with this path is not held with the given token. Nothing was changed.
+        /// The name with this path is not held with the given token. Nothing was changed. Only 0.4.0 sends this.
         #[prost(string, tag = "5")]
         NotHeld(::prost::alloc::string::String),
-        /// The maximum number of values, which is reached. Nothing was changed.
+        /// The maximum number of values, which is reached. Nothing was changed. Only 0.4.0 sends this.
         #[prost(uint64, tag = "6")]
         FullCount(u64),
-        /// The maximum size of all values in bytes, which is reached. Nothing was changed.
+        /// The maximum size of all values in bytes, which is reached. Nothing was changed. Only 0.4.0 sends this.
         #[prost(uint64, tag = "7")]
         FullBytes(u64),
         /// The history does not have the requested revision, and begins at this one.

@@ -2622,7 +2622,7 @@ pub struct LeaveRequest {
     #[prost(bool, tag = "1")]
     pub end_quorum: bool,
     /// The `boot_count` of the agent that is to leave, from AdminService.GetAgent; 0 for any. With it, a retry does not stop a
-    /// later agent of that node. Agents before 0.4.0 ignore it.
+    /// later agent of that node.
     #[prost(uint64, tag = "2")]
     pub boot_count: u64,
 }
@@ -5926,7 +5926,7 @@ pub struct NameSnapshot {
     /// Whether more messages of the same snapshot follow.
     #[prost(bool, tag = "3")]
     pub more: bool,
-    /// True in the first message of a snapshot. Agents before 0.4.0 do not set it.
+    /// True in the first message of a snapshot.
     #[prost(bool, tag = "4")]
     pub first: bool,
 }
@@ -12901,7 +12901,7 @@ pub mod value_edit {
         /// True to delete the value.
         #[prost(bool, tag = "3")]
         Delete(bool),
-        /// Sets the value, and attaches it to a lease. Agents before 0.4.0 refuse the request with BAD_REQUEST.
+        /// Sets the value, and attaches it to a lease.
         #[prost(message, tag = "4")]
         PutLeased(super::LeasedValue),
     }
@@ -12925,7 +12925,7 @@ pub struct GetValueRequest {
     /// Required consistency of the response.
     #[prost(enumeration = "Consistency", tag = "2")]
     pub consistency: i32,
-    /// Revision at which to read; 0 for the current one. `header.revision` confirms it: agents before 0.4.0 ignore this field.
+    /// Revision at which to read; 0 for the current one.
     #[prost(uint64, tag = "3")]
     pub revision: u64,
     /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
@@ -12983,7 +12983,7 @@ pub struct PutValueResponse {
     /// Revision of this change.
     #[prost(uint64, tag = "2")]
     pub modified_revision: u64,
-    /// Lease of the value; 0 for none. Agents before 0.4.0 ignore `lease_id` and `ttl`, and return 0.
+    /// Lease of the value; 0 for none.
     #[prost(uint64, tag = "3")]
     pub lease_id: u64,
 }
@@ -13065,7 +13065,7 @@ pub struct ListValuesRequest {
     /// `next_page_token` of the previous page; empty for the first page.
     #[prost(string, tag = "5")]
     pub page_token: ::prost::alloc::string::String,
-    /// Revision at which to read; 0 for the current one. `header.revision` confirms it: agents before 0.4.0 ignore this field.
+    /// Revision at which to read; 0 for the current one.
     #[prost(uint64, tag = "6")]
     pub revision: u64,
     /// First path of the range, in the order of UTF-8 bytes; empty for no lower bound. It narrows `prefix`.
@@ -13101,7 +13101,7 @@ pub struct WatchValuesRequest {
     /// values.
     #[prost(string, tag = "2")]
     pub cursor: ::prost::alloc::string::String,
-    /// True to watch only the path that equals `prefix`. Agents before 0.4.0 ignore this field.
+    /// True to watch only the path that equals `prefix`.
     #[prost(bool, tag = "3")]
     pub exact: bool,
     /// True to get the previous value with each change.
@@ -13163,7 +13163,7 @@ pub struct ValueSnapshot {
     /// Whether more messages of the same snapshot follow.
     #[prost(bool, tag = "3")]
     pub more: bool,
-    /// True in the first message of a snapshot. Agents before 0.4.0 do not set it.
+    /// True in the first message of a snapshot.
     #[prost(bool, tag = "4")]
     pub first: bool,
 }
@@ -16768,7 +16768,7 @@ pub mod stream_calls_request {
         /// ValueService.ChangeValues.
         #[prost(message, tag = "10")]
         ChangeValues(super::ChangeValuesRequest),
-        /// ValueService.GetValue. Agents before 0.4.0 answer BAD_REQUEST.
+        /// ValueService.GetValue.
         #[prost(message, tag = "11")]
         GetValue(super::GetValueRequest),
     }
@@ -16922,7 +16922,7 @@ pub mod call_service_client {
         /// A call that fails ends the stream with the error of that call. Later requests on the stream are not executed.
         /// Cancel the stream to cancel the present call. A request has at most 1 MiB.
         ///
-        /// Agents before 0.3.0 answer UNIMPLEMENTED: call the methods themselves then.
+        /// A proxy that does not pass this method on answers UNIMPLEMENTED: call the methods themselves then.
         ///
         /// Errors: those of each method, STOPPING, and BAD_REQUEST if `quorate-at` names a higher level.
         pub async fn stream_calls(
@@ -16981,7 +16981,7 @@ pub mod call_service_server {
         /// A call that fails ends the stream with the error of that call. Later requests on the stream are not executed.
         /// Cancel the stream to cancel the present call. A request has at most 1 MiB.
         ///
-        /// Agents before 0.3.0 answer UNIMPLEMENTED: call the methods themselves then.
+        /// A proxy that does not pass this method on answers UNIMPLEMENTED: call the methods themselves then.
         ///
         /// Errors: those of each method, STOPPING, and BAD_REQUEST if `quorate-at` names a higher level.
         async fn stream_calls(
@@ -19017,7 +19017,7 @@ pub struct GetAgentResponse {
 /// An agent.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Agent {
-    /// Version of the program, such as "0.1.0".
+    /// Version of the program, such as "0.5.0".
     #[prost(string, tag = "1")]
     pub version: ::prost::alloc::string::String,
     /// Name of the node.
@@ -19149,11 +19149,11 @@ pub struct BackupResponse {
     /// Size of the whole file in bytes.
     #[prost(uint64, tag = "3")]
     pub total_bytes: u64,
-    /// Revision of the durable values in the backup; 0 from agents before 0.4.0.
+    /// Revision of the durable values in the backup.
     #[prost(uint64, tag = "4")]
     pub values_revision: u64,
-    /// Revision of the keys of etcd's clients in the backup; 0 from agents before 0.4.0. Of two stale backups of one
-    /// cluster, the newer one has no lower revision.
+    /// Revision of the keys of etcd's clients in the backup. Of two stale backups of one cluster, the newer one has no
+    /// lower revision.
     #[prost(uint64, tag = "5")]
     pub etcd_revision: u64,
 }
@@ -19188,13 +19188,13 @@ pub struct RestoreResponse {
     /// Number of history records in the backup.
     #[prost(uint32, tag = "5")]
     pub record_count: u32,
-    /// Version of the program that made the backup, such as "0.1.0".
+    /// Version of the program that made the backup, such as "0.5.0".
     #[prost(string, tag = "6")]
     pub program_version: ::prost::alloc::string::String,
     /// Number of durable values in the backup.
     #[prost(uint64, tag = "7")]
     pub value_count: u64,
-    /// True if the existing durable values stay as they are: the backup is of a release before 0.4.0, and has no values.
+    /// True if the existing durable values stay as they are: the backup has format 1 or 2, and no values.
     #[prost(bool, tag = "8")]
     pub values_kept: bool,
     /// True if the backup chooses voters differently than the cluster did before the restore. The cluster then changes its voters to match.
