@@ -20,6 +20,8 @@ mod readiness;
 mod recover;
 mod seat;
 mod status;
+#[cfg(test)]
+mod transition_tests;
 mod urgency;
 
 use alloc::{

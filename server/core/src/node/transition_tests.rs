@@ -1,9 +1,9 @@
 //! Tests of the order of effects: which state is durable before which message is sent. They step through a cluster of
 //! two nodes, and deliver its frames by hand.
 
-#![allow(clippy::unwrap_used)]
+use alloc::{boxed::Box, string::String, vec, vec::Vec};
 
-use quorate_core::{
+use crate::{
     Command, DurableState, Effect, Event, Node, Outcome, Publication, Settings, Timer,
     status::ViewState,
     types::{
