@@ -353,7 +353,7 @@ async fn outdated_caller_is_refused_with_advice_at_both_ends() {
     // The caller reads messages after their lengths: one whose field 2 opens the channel, then one with a frame in field 3.
     let (length, message) = response.strip_prefix(b"\0\0\0\x02\x12\0").unwrap().split_first_chunk().unwrap();
     assert_eq!(u32::from_be_bytes(*length) as usize, message.len());
-    let frame = pb::Frame::decode_length_delimited(message.strip_prefix(&[3 << 3 | 2]).unwrap()).unwrap();
+    let frame = pb::Frame::decode_length_delimited(message.strip_prefix(&[(3 << 3) | 2]).unwrap()).unwrap();
     let text = "upgrade this node to 0.4.0 first".to_owned();
     assert_eq!(wire::decode(frame), Ok(Frame::Refuse { reason: Refusal::ProtocolVersion, text, newest: None }));
 

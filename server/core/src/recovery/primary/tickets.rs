@@ -7,7 +7,7 @@ use super::{Outbox, Primary};
 use crate::{
     recovery::{PlannedChange, placement::PlacementFacts},
     types::{Instant, NodeName, ServiceName, Slot, service::Failover},
-    wire::{SiteProblem, UnitReport, UnitState},
+    wire::{SiteProblem, UnitState},
 };
 
 /// The tickets of a cluster in the cluster above.
