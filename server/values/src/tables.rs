@@ -225,6 +225,11 @@ impl WriteTables {
         self.0.commit().map_err(storage_error)
     }
 
+    /// Makes a table, unless it exists.
+    fn create(&self, table: Table) -> Result<()> {
+        typed!(table, self.open::<K>(table).map(drop))
+    }
+
     fn record(&mut self, table: Table, key: &[u8]) {
         self.1.take_if(|keys| !keys.add(table, key));
     }
