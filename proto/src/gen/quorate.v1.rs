@@ -5140,7 +5140,7 @@ pub mod fencing_service_client {
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
     /// Configures and tests fence devices, and takes the confirmations of operators. GetRecovery and WatchRecovery report
-    /// the status, in `Recovery.fencing`. Needs the feature `fencing`.
+    /// the status, in `Recovery.fencing`.
     #[derive(Debug, Clone)]
     pub struct FencingServiceClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -5401,7 +5401,7 @@ pub mod fencing_service_server {
         >;
     }
     /// Configures and tests fence devices, and takes the confirmations of operators. GetRecovery and WatchRecovery report
-    /// the status, in `Recovery.fencing`. Needs the feature `fencing`.
+    /// the status, in `Recovery.fencing`.
     #[derive(Debug)]
     pub struct FencingServiceServer<T> {
         inner: Arc<T>,
@@ -7959,7 +7959,7 @@ pub struct Service {
     pub without_quorum: i32,
     /// Time for which an instance continues to run without quorum, in case quorum returns; 500 ms if unset. `grace` and
     /// `loss_timeout` together may be at most 1 h, or 4 s with `ticket`: another node waits that long before it starts the
-    /// instance. More than 4 s needs the feature `fencing`.
+    /// instance.
     #[prost(message, optional, tag = "12")]
     pub grace: ::core::option::Option<::prost_types::Duration>,
     /// Time that an instance has to end after it lost the right to run, before it is killed; 500 ms if unset.
@@ -8006,37 +8006,36 @@ pub struct Service {
     pub ticket: ::prost::alloc::string::String,
     /// Files that hold secrets, by the names of environment variables or, for a resource agent, of parameters: at most 16 absolute
     /// paths. The agent reads them on its own node at each start of an instance; a file has at most 16 KiB of UTF-8, and its last line
-    /// end is removed. Defining secrets needs the right to define services for root. Needs the feature `daemon-options`.
+    /// end is removed. Defining secrets needs the right to define services for root.
     #[prost(map = "string, string", tag = "27")]
     pub secrets: ::std::collections::HashMap<
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
     /// True to send `stop_signal` only to the main process of a program or task. Its other processes get the signal when the main
-    /// process has ended. Needs the feature `daemon-options`.
+    /// process has ended.
     #[prost(bool, tag = "28")]
     pub stop_main_only: bool,
     /// Maximum duration of the `monitor` action of a resource agent: 10 ms to 1 h; from its metadata if unset. Also limits
-    /// `score`, `follow` and `is_promoted` of a role, which have 10 s if it is unset. Needs the feature `daemon-options`.
+    /// `score`, `follow` and `is_promoted` of a role, which have 10 s if it is unset.
     #[prost(message, optional, tag = "29")]
     pub monitor_timeout: ::core::option::Option<::prost_types::Duration>,
-    /// Whether a failover needs proof that the instance has ended. Needs the feature `fencing`.
+    /// Whether a failover needs proof that the instance has ended.
     #[prost(enumeration = "Fencing", tag = "30")]
     pub fencing: i32,
     /// True to have a device fence a member on which the instance fails to stop, after all other instances have moved.
     /// Needs FENCING_REQUIRED.
     #[prost(bool, tag = "31")]
     pub fence_on_stop_failure: bool,
-    /// False to start a resource agent or a systemd unit without looking for it on all members first. Needs the feature
-    /// `fencing`.
+    /// False to start a resource agent or a systemd unit without looking for it on all members first.
     #[prost(bool, optional, tag = "32")]
     pub probe: ::core::option::Option<bool>,
     /// Promotes some of the instances, such as the primary of a replicated database; none if unset. Only for programs and
-    /// resource agents. Needs the feature `roles`.
+    /// resource agents.
     #[prost(message, optional, tag = "33")]
     pub promoted: ::core::option::Option<Promotion>,
     /// True to give a resource agent stand-ins for Pacemaker's commands, such as `crm_attribute`. An agent with `promoted`
-    /// always has them. Needs the feature `roles`.
+    /// always has them.
     #[prost(bool, tag = "34")]
     pub pacemaker_commands: bool,
     /// Kind of service, which determines how it is run; required.
@@ -12965,8 +12964,7 @@ pub struct PutValueRequest {
     pub ttl: ::core::option::Option<::prost_types::Duration>,
     /// Replaces each condition `older_than`: the value does not exist, or was last changed in another period of this length.
     /// Periods count from 1970 in UTC, by the clocks of the leaders. For clocks that differ, a period begins a tenth early
-    /// (30 s at most), and the last change must be a tenth of a period old (1 min at most). A cluster without the feature
-    /// `value-history` applies `older_than` instead.
+    /// (30 s at most), and the last change must be a tenth of a period old (1 min at most).
     #[prost(message, optional, tag = "7")]
     pub period: ::core::option::Option<::prost_types::Duration>,
     /// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
@@ -13356,7 +13354,7 @@ pub mod value_service_client {
     /// responses of this service, `ResponseHeader.revision` is the revision of the values.
     ///
     /// The cluster keeps superseded versions for an hour, within 32 MiB or half the size of all values, whichever is more.
-    /// Older revisions are compacted. History, leases and ranges need the feature `value-history`.
+    /// Older revisions are compacted.
     ///
     /// Changes need quorum. Any agent accepts them and forwards them to the leader. During a change of leader, they may wait
     /// up to 3 s; then they fail with QUORUM_LOST.
@@ -13955,7 +13953,7 @@ pub mod value_service_server {
     /// responses of this service, `ResponseHeader.revision` is the revision of the values.
     ///
     /// The cluster keeps superseded versions for an hour, within 32 MiB or half the size of all values, whichever is more.
-    /// Older revisions are compacted. History, leases and ranges need the feature `value-history`.
+    /// Older revisions are compacted.
     ///
     /// Changes need quorum. Any agent accepts them and forwards them to the leader. During a change of leader, they may wait
     /// up to 3 s; then they fail with QUORUM_LOST.
@@ -14730,7 +14728,7 @@ pub mod etcd_service_client {
     use tonic::codegen::http::Uri;
     /// Reads and imports the keys that programs store through the etcd listener. The keys are separate from durable values,
     /// and have their own revisions: in the responses of this service, `ResponseHeader.revision` is the revision of the keys.
-    /// The service works also at agents without that listener. It needs the feature `etcd-keys`.
+    /// The service works also at agents without that listener.
     #[derive(Debug, Clone)]
     pub struct EtcdServiceClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -14910,7 +14908,7 @@ pub mod etcd_service_server {
     }
     /// Reads and imports the keys that programs store through the etcd listener. The keys are separate from durable values,
     /// and have their own revisions: in the responses of this service, `ResponseHeader.revision` is the revision of the keys.
-    /// The service works also at agents without that listener. It needs the feature `etcd-keys`.
+    /// The service works also at agents without that listener.
     #[derive(Debug)]
     pub struct EtcdServiceServer<T> {
         inner: Arc<T>,
@@ -17403,8 +17401,8 @@ pub mod role_service_client {
                 .insert(GrpcMethod::new("quorate.v1.RoleService", "ListAttributes"));
             self.inner.unary(req, path, codec).await
         }
-        /// Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry. Needs the
-        /// feature `roles`. Only the cluster writes names that begin with `quorate-nodes-`, `quorate-primary-` or
+        /// Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry.
+        /// Only the cluster writes names that begin with `quorate-nodes-`, `quorate-primary-` or
         /// `quorate-in-sync-`.
         ///
         /// Errors: BAD_REQUEST, NODE_NOT_FOUND (with `until_reboot`, the node must be a member), LIMIT_REACHED (all attributes
@@ -17473,8 +17471,8 @@ pub mod role_service_server {
             tonic::Response<super::ListAttributesResponse>,
             tonic::Status,
         >;
-        /// Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry. Needs the
-        /// feature `roles`. Only the cluster writes names that begin with `quorate-nodes-`, `quorate-primary-` or
+        /// Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry.
+        /// Only the cluster writes names that begin with `quorate-nodes-`, `quorate-primary-` or
         /// `quorate-in-sync-`.
         ///
         /// Errors: BAD_REQUEST, NODE_NOT_FOUND (with `until_reboot`, the node must be a member), LIMIT_REACHED (all attributes
