@@ -69,6 +69,7 @@ impl Plan {
         let mut obstacles: Vec<_> = unknown.map(|name| format!("{name} is not a member")).collect();
         let failing = programs.iter().filter(|program| is_chosen(program) && !program.problem.is_empty());
         obstacles.extend(failing.map(|program| format!("{} cannot restart: {}", program.node_name, program.problem)));
+        obstacles.extend(programs.iter().filter(|program| is_chosen(program)).filter_map(skipped_release));
         let step = |program| inputs.step(program, is_chosen(program) && (args.all || program.replaced));
         let mut nodes: Vec<UpgradeStep> = programs.iter().map(step).collect();
         nodes.sort_by_key(|step| (!step.restarts, step.restarts.then_some(step.role)));
@@ -80,6 +81,22 @@ impl Plan {
     pub fn restarts(&self) -> impl Iterator<Item = &UpgradeStep> {
         self.nodes.iter().filter(|step| step.restarts)
     }
+}
+
+/// Returns the obstacle of a member whose installed program is more than one release ahead. Its peers could not work with it.
+fn skipped_release(program: &v1::NodeProgram) -> Option<String> {
+    let release = |version: &str| {
+        let mut numbers = version.split('.').map(str::parse::<u32>);
+        Some((numbers.next()?.ok()?, numbers.next()?.ok()?))
+    };
+    let v1::NodeProgram { node_name, version, installed_version, .. } = program;
+    let ((major, minor), installed) = (release(version)?, release(installed_version)?);
+    let next = minor.saturating_add(1);
+    (installed.0 == major && installed.1 > next).then(|| {
+        format!(
+            "{node_name} cannot go from {version} to {installed_version}: upgrade all nodes to {major}.{next}.0 first"
+        )
+    })
 }
 
 impl UpgradeStep {
@@ -168,5 +185,20 @@ mod tests {
         step.stop(&step.tied_services(&running), &running);
         assert_eq!(Vec::from_iter(step.stopped_services), ["db", "web"]);
         assert_eq!(Vec::from_iter(step.moved_services), ["free"]);
+    }
+
+    #[test]
+    fn plan_skips_no_release() {
+        let obstacle = |version: &str| {
+            let (node_name, installed_version) = ("n1".into(), "0.5.0".into());
+            skipped_release(&v1::NodeProgram {
+                node_name,
+                version: version.into(),
+                installed_version,
+                ..<_>::default()
+            })
+        };
+        assert_eq!(obstacle("0.3.0").unwrap(), "n1 cannot go from 0.3.0 to 0.5.0: upgrade all nodes to 0.4.0 first");
+        assert_eq!(["0.4.1", "0.5.0", "0.6.0", ""].map(obstacle), [None, None, None, None]);
     }
 }
