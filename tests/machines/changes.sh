@@ -3,7 +3,7 @@
 
 count_is() { says "^$1\$" grep -c "$2" "$R/trace"; }
 
-test_broken_version_halts_and_rolls_back() {
+services_test_broken_version_halts_and_rolls_back() {
   start_cluster
   apply <<<"services.api = { $(daemon v1), placement.instances = 3 }"
   touch "$R"/broken-v2-n{1,2,3}
@@ -20,7 +20,7 @@ test_broken_version_halts_and_rolls_back() {
   await traced '^(n. v1 stops,n. v1 ended,n. v1 starts,?){3}$'
 }
 
-test_failures_are_on_record_and_a_drain_reports_what_it_stops() {
+services_test_failures_are_on_record_and_a_drain_reports_what_it_stops() {
   start_cluster
   apply <<<"services.db = { $(daemon db), placement = { preferred = ['n3', 'n2'], only_preferred = true } }"
   touch "$R/broken-db-n3"
@@ -31,7 +31,7 @@ test_failures_are_on_record_and_a_drain_reports_what_it_stops() {
   exits 10 'db ran before, and now nowhere' q drain n2 --reason test --wait=60s
 }
 
-test_rollback_skips_a_second_broken_version() {
+services_test_rollback_skips_a_second_broken_version() {
   start_cluster
   apply <<<"services.api = { $(daemon v1), placement.instances = 3 }"
   touch "$R"/broken-v{2,3}-n{1,2,3}
@@ -44,7 +44,7 @@ test_rollback_skips_a_second_broken_version() {
   count_is 1 'v1 stops'
 }
 
-test_change_halts_when_only_a_dependent_fails_with_it() {
+services_test_change_halts_when_only_a_dependent_fails_with_it() {
   start_cluster
   local two='placement.instances = 2'
   apply <<<"groups.g = ['back', 'front']
@@ -56,21 +56,21 @@ test_change_halts_when_only_a_dependent_fails_with_it() {
   await is '.service.ready == 2' service show front
 }
 
-test_rollback_warns_when_it_ends_fencing() {
+services_test_rollback_warns_when_it_ends_fencing() {
   start_cluster
   apply <<<"services.db = { $(daemon db) }"
   apply <<<"services.db = { $(daemon db), fencing = 'required' }"
   exits 0 'lacks fencing' q service rollback db
 }
 
-test_rollback_warns_when_it_ends_a_group() {
+services_test_rollback_warns_when_it_ends_a_group() {
   start_cluster
   apply <<<"services = { fs = { $(daemon fs) }, db = { $(daemon db) } }"
   apply <<<"services.db = { $(daemon db), placement.with = 'fs' }"
   exits 0 'db leaves the group of fs' q service rollback db
 }
 
-test_group_returns_to_a_repaired_node() {
+services_test_group_returns_to_a_repaired_node() {
   start_cluster
   touch "$R/broken-db-n3"
   q service apply - --yes <<<"groups.g = ['fs', 'db']
@@ -81,7 +81,7 @@ test_group_returns_to_a_repaired_node() {
   runs_on db n3
 }
 
-test_new_requirement_rolls_and_the_plan_foresees_a_halt() {
+services_test_new_requirement_rolls_and_the_plan_foresees_a_halt() {
   start_cluster
   apply <<<"services.api = { $(daemon api 1), placement.instances = 2 }"
   : >"$R/trace"
@@ -105,7 +105,7 @@ test_history_hides_a_secret_that_a_resource_agent_repeats() {
   await says 'wrong \*\*\*' q service why web
 }
 
-test_change_rolls_after_a_maintenance_in_which_agents_restarted() {
+services_test_change_rolls_after_a_maintenance_in_which_agents_restarted() {
   start_cluster
   apply <<<"services.api = { $(daemon v1 1), placement.instances = 3 }"
   q maintenance on --reason test
@@ -135,7 +135,7 @@ test_resource_runs_on_with_new_limits_for_its_monitor() {
   await not grep -rq OCF_RESKEY_key "$R/n3/services"
 }
 
-test_wrong_health_check_costs_one_instance() {
+services_test_wrong_health_check_costs_one_instance() {
   start_cluster
   apply <<<"services.api = { $(daemon api), placement.instances = 3, health = { command = ['true'], timeout = '20s' } }"
   exits 10 'has halted' apply <<<"services.api = { $(daemon api), placement.instances = 3, restart.tries = 0, health = { command = ['false'], interval = '2s' } }"
@@ -143,7 +143,7 @@ test_wrong_health_check_costs_one_instance() {
   [ "$(grep stops "$R/trace" | sort -u | wc -l)" = 1 ]
 }
 
-test_longer_stop_timeout_reaches_running_instances() {
+services_test_longer_stop_timeout_reaches_running_instances() {
   local r="ocf = { agent = 'lab:Resource', parameters.stop_delay = '2' }, placement.preferred = ['n3']"
   start_cluster
   apply <<<"services.db = { $(daemon db 2), stop_timeout = '200ms' }"
@@ -157,7 +157,7 @@ test_longer_stop_timeout_reaches_running_instances() {
   await runs_on r n2
 }
 
-test_change_stays_halted_without_the_node_of_a_missing_secret() {
+services_test_change_stays_halted_without_the_node_of_a_missing_secret() {
   local web
   web="$(daemon web), placement.every_member = true"
   start_cluster
@@ -177,7 +177,7 @@ test_history_has_a_kill_after_the_stop_timeout() {
   await says 'db/0 did not stop in time on n., and was killed' q history
 }
 
-test_history_has_a_kill_of_a_resource_without_quorum() {
+services_test_history_has_a_kill_of_a_resource_without_quorum() {
   start_cluster
   apply <<<"services.r = { ocf = { agent = 'lab:Resource', parameters.stop_delay = '2' }, $ON_N3 }"
   cable n3 down
@@ -186,14 +186,14 @@ test_history_has_a_kill_of_a_resource_without_quorum() {
   await says 'r/0 did not stop in time on n3, and was killed' q history
 }
 
-test_unknown_network_halts_a_change() {
+services_test_unknown_network_halts_a_change() {
   start_cluster
   apply <<<"services.web = { $(daemon web), placement.instances = 2 }"
   exits 10 'halted' apply <<<"services.web = { $(daemon web), placement = { instances = 2, network = 'frnot' } }"
   not traced 'web stops'
 }
 
-test_change_waits_for_the_first_report_of_health() {
+services_test_change_waits_for_the_first_report_of_health() {
   local keys="placement.instances = 3, start_timeout = '2s', health.watchdog = '3s'"
   start_cluster
   apply <<<"services.web = { command = ['sh', '-c', 'while systemd-notify WATCHDOG=1; do sleep .2; done'], $keys }"
@@ -210,18 +210,18 @@ test_check_that_hangs_is_killed_with_its_other_sessions() {
   await not pgrep -fx 'sleep 77h'
 }
 
-test_check_has_the_environment_of_its_service() {
+services_test_check_has_the_environment_of_its_service() {
   start_cluster
   apply <<<"services.web = { $(daemon web), environment.PORT = '80', readiness.command = ['printenv', 'PORT'] }"
 }
 
-test_member_cannot_run_apart_from_its_group() {
+services_test_member_cannot_run_apart_from_its_group() {
   start_cluster
   says 'c must run both with and apart from a' q service apply - --yes <<<"groups.g = ['a', 'b', 'c']
     services = { a = { $(daemon a), placement.apart = ['c'] }, b = { $(daemon b) }, c = { $(daemon c) } }"
 }
 
-test_change_waits_for_a_dependent_that_restarts() {
+services_test_change_waits_for_a_dependent_that_restarts() {
   local group="groups.g = ['base', 'web']" base web
   base="$(daemon base), placement = { instances = 2, preferred = ['n1', 'n2'] }"
   web="$(daemon web 3), placement.instances = 2"
@@ -233,7 +233,7 @@ test_change_waits_for_a_dependent_that_restarts() {
   traced 'n2 web stops,n2 web ended,n2 web starts,n1 web stops'
 }
 
-test_wait_fails_when_its_change_is_rolled_back() {
+services_test_wait_fails_when_its_change_is_rolled_back() {
   start_cluster
   apply <<<"services.api = { $(daemon v1), placement.instances = 3 }"
   exits 10 'api was changed again' apply <<<"services.api = { $(daemon v2), placement.instances = 3, readiness = 'notify', start_timeout = '5m' }" &
@@ -242,13 +242,13 @@ test_wait_fails_when_its_change_is_rolled_back() {
   wait $!
 }
 
-test_plan_does_not_promise_that_a_service_runs_on_while_it_moves() {
+services_test_plan_does_not_promise_that_a_service_runs_on_while_it_moves() {
   start_cluster
   apply <<<"services.db = { $(daemon db), placement.preferred = ['n3'] }"
   says 'db is changed, and .*restart' q service apply - --dry-run <<<"services.db = { $(daemon db), placement = { preferred = ['n2'], failback = true } }"
 }
 
-test_stop_of_a_task_waits_for_its_dependent() {
+services_test_stop_of_a_task_waits_for_its_dependent() {
   start_cluster
   apply <<<"groups.g = ['prepare', 'db']
     services = { prepare = { task = true, command = ['true'], placement.preferred = ['n1'] }, db = { $(daemon db 3) } }"
@@ -257,7 +257,7 @@ test_stop_of_a_task_waits_for_its_dependent() {
   traced 'db ended'
 }
 
-test_later_member_does_not_change_ahead_of_an_earlier_one() {
+services_test_later_member_does_not_change_ahead_of_an_earlier_one() {
   start_cluster
   for version in 1 2; do
     : >"$R/trace"
@@ -268,7 +268,7 @@ test_later_member_does_not_change_ahead_of_an_earlier_one() {
   not traced 'db2 stops'
 }
 
-test_list_and_forecast_show_the_instance_that_a_halted_change_keeps() {
+services_test_list_and_forecast_show_the_instance_that_a_halted_change_keeps() {
   local node
   start_cluster
   apply <<<"services.w = { $(daemon good), placement.instances = 2 }"
@@ -279,7 +279,7 @@ test_list_and_forecast_show_the_instance_that_a_halted_change_keeps() {
   is ".service.node_names | index(\"$node\")" service show w
 }
 
-test_move_to_an_absent_node_names_the_cause() {
+services_test_move_to_an_absent_node_names_the_cause() {
   start_cluster
   sentinel n1
   power n3 off

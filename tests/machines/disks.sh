@@ -5,7 +5,7 @@
 disk() { echo "ocf.agent = 'lab:Resource', ocf.parameters.disk = '$1', stop_timeout = '2s'"; }
 ON_N3="placement.preferred = ['n3']"
 
-test_watchdog_covers_earlier_members_of_a_group() {
+fencing_test_watchdog_covers_earlier_members_of_a_group() {
   start_cluster
   q fence apply - --yes <<<"fencing.w = { watchdog = '/run/watchdog9', nodes = ['n3'] }"
   watchdog n3 &
@@ -30,13 +30,13 @@ storage_waits_for_its_former_user() {
   on n3 rm /run/busy
   await runs_on vg 'n[12]'
 }
-test_storage_waits_for_a_removed_member() { storage_waits_for_its_former_user q service remove r --yes; }
-test_storage_waits_for_a_changed_member() {
+fencing_test_storage_waits_for_a_removed_member() { storage_waits_for_its_former_user q service remove r --yes; }
+fencing_test_storage_waits_for_a_changed_member() {
   echo "services.r = { $(disk y) }" >"$R/r.toml"
   storage_waits_for_its_former_user q service apply "$R/r.toml" --yes
 }
 
-test_disk_of_a_changed_service_passes_on_only_with_a_proof() {
+fencing_test_disk_of_a_changed_service_passes_on_only_with_a_proof() {
   local fenced="fencing = 'required'"
   start_cluster
   apply <<<"services = { a = { $(disk x), $fenced, $ON_N3 }, b = { $(disk y), $fenced, placement.preferred = ['n2'] } }"
@@ -51,7 +51,7 @@ test_disk_of_a_changed_service_passes_on_only_with_a_proof() {
   await traced 'n[12] x starts'
 }
 
-test_resource_keeps_its_definition_until_all_nodes_have_probed_it() {
+fencing_test_resource_keeps_its_definition_until_all_nodes_have_probed_it() {
   local change
   change="services.r = { $(disk y), fencing = 'required'"
   start_cluster
@@ -68,7 +68,7 @@ test_resource_keeps_its_definition_until_all_nodes_have_probed_it() {
   q service apply - --yes <<<"$change, probe = false }"
 }
 
-test_storage_waits_for_a_member_without_a_vote_after_maintenance() {
+fencing_test_storage_waits_for_a_member_without_a_vote_after_maintenance() {
   start_cluster
   q voters pin n1
   await is '[.. | .voters? | arrays][0] | length == 1' voters
@@ -80,7 +80,7 @@ test_storage_waits_for_a_member_without_a_vote_after_maintenance() {
   says 'cannot be probed: n2; bring' apply <<<"services.fs = { $(disk x), fencing = 'required' }"
 }
 
-test_operator_ends_the_wait_for_a_first_probe() {
+fencing_test_operator_ends_the_wait_for_a_first_probe() {
   start_cluster
   on n3 touch /run/slow
   q service apply - --yes <<<"services.r = { $(disk x), fencing = 'required' }"
@@ -90,7 +90,7 @@ test_operator_ends_the_wait_for_a_first_probe() {
   await runs_on r 'n[12]'
 }
 
-test_maintenance_covers_a_whole_group_with_fencing() {
+fencing_test_maintenance_covers_a_whole_group_with_fencing() {
   start_cluster
   apply <<<"groups.g = ['lv', 'fs']
     services = { lv = { $(disk x), fencing = 'required', $ON_N3 }, fs = { $(disk y) } }"
@@ -100,7 +100,7 @@ test_maintenance_covers_a_whole_group_with_fencing() {
   await says 'a probe found service fs on n1' q history
 }
 
-test_storage_is_probed_after_the_wait_for_a_proof() {
+fencing_test_storage_is_probed_after_the_wait_for_a_proof() {
   start_cluster
   stuck_resource "fencing = 'required'"
   q drain n2 --reason test
@@ -112,7 +112,7 @@ test_storage_is_probed_after_the_wait_for_a_proof() {
   not on n2 test -e /run/resource
 }
 
-test_failback_waits_while_storage_could_start_nowhere() {
+fencing_test_failback_waits_while_storage_could_start_nowhere() {
   start_cluster
   q drain n3 --reason test
   apply <<<"services.fs = { $(disk x), fencing = 'required', placement = { preferred = ['n3', 'n1'], failback = true } }"
@@ -126,7 +126,7 @@ test_failback_waits_while_storage_could_start_nowhere() {
   await runs_on fs n3
 }
 
-test_confirmation_covers_instances_in_maintenance() {
+fencing_test_confirmation_covers_instances_in_maintenance() {
   start_cluster
   stuck_resource
   sentinel n3
@@ -138,7 +138,7 @@ test_confirmation_covers_instances_in_maintenance() {
   await runs_on sentinel 'n[12]'
 }
 
-test_start_of_storage_waits_for_an_absent_node_in_maintenance() {
+fencing_test_start_of_storage_waits_for_an_absent_node_in_maintenance() {
   start_cluster
   apply <<<"services.fs = { $(disk x), fencing = 'required', $ON_N3 }"
   q maintenance on --node n2 --reason test
@@ -153,7 +153,7 @@ test_start_of_storage_waits_for_an_absent_node_in_maintenance() {
   await traced '^n3 x starts$'
 }
 
-test_manual_failover_waits_for_probes_in_a_cluster_with_a_device() {
+fencing_test_manual_failover_waits_for_probes_in_a_cluster_with_a_device() {
   start_cluster
   pdu a | q fence apply - --yes
   stuck_resource "failover = 'manual'"
@@ -163,7 +163,7 @@ test_manual_failover_waits_for_probes_in_a_cluster_with_a_device() {
   exits 0 'r/0 may run on n2' q maintenance off
 }
 
-test_new_group_starts_where_its_storage_is_found() {
+fencing_test_new_group_starts_where_its_storage_is_found() {
   start_cluster
   on n1 touch /run/x
   apply <<<"groups.g = ['vip', 'fs']
@@ -171,7 +171,7 @@ test_new_group_starts_where_its_storage_is_found() {
   not traced 'n[23]'
 }
 
-test_storage_needs_no_proof_after_a_shutdown() {
+fencing_test_storage_needs_no_proof_after_a_shutdown() {
   start_cluster
   apply <<<"services.db = { command = ['sh', '-c', 'trap : TERM; until [ -e /run/done ]; do sleep .1; done'], stop_timeout = '5m', fencing = 'required', $ON_N3 }"
   q shutdown --yes &
@@ -192,7 +192,7 @@ start_database() {
     services.db.command = ['sh', '-c', 'trap : TERM; sleep 1d; trap \"\" TERM; sleep 2; echo db had \$(ls /run/x) >>$R/trace']"
 }
 
-test_storage_stays_with_a_node_that_reboots_in_its_maintenance() {
+fencing_test_storage_stays_with_a_node_that_reboots_in_its_maintenance() {
   start_database
   q maintenance on --node n3 --reason test
   power n3 off
@@ -205,7 +205,7 @@ test_storage_stays_with_a_node_that_reboots_in_its_maintenance() {
   await runs_on db n3
 }
 
-test_end_of_maintenance_asks_about_a_command_that_has_ended() {
+fencing_test_end_of_maintenance_asks_about_a_command_that_has_ended() {
   local scope
   start_cluster
   apply <<<"services.db = { command = ['sleep', '7007'], fencing = 'required', $ON_N3 }"
@@ -219,7 +219,7 @@ test_end_of_maintenance_asks_about_a_command_that_has_ended() {
   done
 }
 
-test_status_reports_a_start_after_a_failure() {
+fencing_test_status_reports_a_start_after_a_failure() {
   start_cluster
   apply <<<"services.db = { command = ['sleep', '7007'], readiness.command = ['test', '!', '-e', '/run/ill'], start_timeout = '5m', $ON_N3 }"
   on n3 touch /run/ill
@@ -228,7 +228,7 @@ test_status_reports_a_start_after_a_failure() {
   exits 11 'db/0 on n3 is starting' q status --check
 }
 
-test_short_maintenance_counts_for_a_node_that_cannot_answer() {
+fencing_test_short_maintenance_counts_for_a_node_that_cannot_answer() {
   start_cluster
   apply <<<"services.db = { $(daemon db), $ON_N3 }"
   # n3 still receives, but its replies go to nobody.
@@ -241,7 +241,7 @@ test_short_maintenance_counts_for_a_node_that_cannot_answer() {
   await eval "says 'absent since maintenance' q service why db || traced 'n3 db ended'"
 }
 
-test_refusals_and_forecasts_name_the_group() {
+fencing_test_refusals_and_forecasts_name_the_group() {
   start_database
   says 'db names fs, which this change removes .SERVICE' q service remove fs --dry-run
   exits 5 'move fs, and the other members follow' q service move db n1
@@ -249,7 +249,7 @@ test_refusals_and_forecasts_name_the_group() {
   says 'fs and its group would stay on n3' q recovery what-if --drain n3
 }
 
-test_why_names_the_lost_node_of_stopped_storage() {
+fencing_test_why_names_the_lost_node_of_stopped_storage() {
   start_database
   power n3 off
   await stage_is n3 blocked
@@ -258,7 +258,7 @@ test_why_names_the_lost_node_of_stopped_storage() {
   not says 'service start' q service why fs
 }
 
-test_restart_at_the_end_of_maintenance_stops_later_members_first() {
+fencing_test_restart_at_the_end_of_maintenance_stops_later_members_first() {
   start_database
   q maintenance on --reason test
   q service restart fs
@@ -266,14 +266,14 @@ test_restart_at_the_end_of_maintenance_stops_later_members_first() {
   await traced '^n3 x starts,db had /run/x,n3 x starts'
 }
 
-test_probe_waits_for_the_ordered_stop_of_the_former_service() {
+fencing_test_probe_waits_for_the_ordered_stop_of_the_former_service() {
   start_database
   apply <<<"services.fs = { $(disk y), fencing = 'required' }
     services.new = { $(disk x), fencing = 'required', placement = { preferred = ['n2'], only_preferred = true } }"
   await traced 'db had /run/x,.*n2 x starts'
 }
 
-test_storage_waits_for_absent_nodes_however_its_maintenance_ends() {
+fencing_test_storage_waits_for_absent_nodes_however_its_maintenance_ends() {
   start_database
   q maintenance on --service db --reason test
   on n3 rm /run/x
@@ -285,7 +285,7 @@ test_storage_waits_for_absent_nodes_however_its_maintenance_ends() {
   count_is 1 'x starts'
 }
 
-test_renamed_member_stays_below_a_failed_stop() {
+fencing_test_renamed_member_stays_below_a_failed_stop() {
   start_fenced_group
   q service apply - --yes --prune <<<"groups.g = ['new', 'r']
     services = { new = { $(daemon vg), fencing = 'required' }, r = { ocf.agent = 'lab:Resource', stop_timeout = '2s' } }"
@@ -296,7 +296,7 @@ test_renamed_member_stays_below_a_failed_stop() {
   await runs_on r n
 }
 
-test_probe_leaves_the_mount_point_of_another_service_alone() {
+fencing_test_probe_leaves_the_mount_point_of_another_service_alone() {
   local name
   start_cluster
   for name in a b; do
@@ -308,7 +308,7 @@ test_probe_leaves_the_mount_point_of_another_service_alone() {
   says '^a$' on n2 findmnt -no SOURCE /run/data
 }
 
-test_new_agent_probes_storage_that_is_stopped() {
+fencing_test_new_agent_probes_storage_that_is_stopped() {
   start_database
   q service stop fs --wait=60s
   signal_agent n2 KILL
@@ -318,7 +318,7 @@ test_new_agent_probes_storage_that_is_stopped() {
   await not on n2 test -e /run/x
 }
 
-test_two_members_with_failed_stops_are_fenced_in_turn() {
+fencing_test_two_members_with_failed_stops_are_fenced_in_turn() {
   local keys="fencing = 'required', fence_on_stop_failure = true"
   start_cluster
   apply <<<"services = { a = { $(disk x), $keys, $ON_N3 }, b = { $(disk y), $keys, placement.preferred = ['n2'] } }"
@@ -330,7 +330,7 @@ test_two_members_with_failed_stops_are_fenced_in_turn() {
   await says n2,n3 paste -sd, "$R/power-cuts"
 }
 
-test_maintenance_on_a_shared_base_spares_only_its_own_node() {
+fencing_test_maintenance_on_a_shared_base_spares_only_its_own_node() {
   start_cluster
   pdu a | q fence apply - --yes
   apply <<<"services.base = { command = ['sleep', '1d'], placement.every_member = true }
@@ -341,7 +341,7 @@ test_maintenance_on_a_shared_base_spares_only_its_own_node() {
   await runs_on b 'n[12]'
 }
 
-test_shutdown_stops_what_agents_have_yet_to_take_over() {
+fencing_test_shutdown_stops_what_agents_have_yet_to_take_over() {
   start_database
   q maintenance on --reason test
   for node in n1 n2 n3; do signal_agent $node KILL; done

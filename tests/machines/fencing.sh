@@ -24,7 +24,7 @@ has_not_moved() {
   not traced 'n[12] [a-z]* starts'
 }
 
-test_operator_confirms_and_duty_outlasts_a_power_failure() {
+fencing_test_operator_confirms_and_duty_outlasts_a_power_failure() {
   start_cluster
   sentinel n3
   stuck_resource
@@ -43,7 +43,7 @@ test_operator_confirms_and_duty_outlasts_a_power_failure() {
   await says 'n3: confirmed by an operator' q history
 }
 
-test_list_shows_no_earlier_proof_while_a_node_lacks_one() {
+fencing_test_list_shows_no_earlier_proof_while_a_node_lacks_one() {
   start_cluster
   stuck_resource
   power n3 off
@@ -55,7 +55,7 @@ test_list_shows_no_earlier_proof_while_a_node_lacks_one() {
   not says 'nothing is left' q fence list
 }
 
-test_manual_failover_outlasts_a_power_failure() {
+fencing_test_manual_failover_outlasts_a_power_failure() {
   start_cluster
   sentinel n3
   stuck_resource "failover = 'manual'"
@@ -72,7 +72,7 @@ test_manual_failover_outlasts_a_power_failure() {
   await runs_on r 'n[12]'
 }
 
-test_confirmation_is_refused_while_the_node_is_connected() {
+fencing_test_confirmation_is_refused_while_the_node_is_connected() {
   for node in n1 n2 n3; do
     power $node on
     await test -S "$R/$node/api.sock"
@@ -94,7 +94,7 @@ test_confirmation_is_refused_while_the_node_is_connected() {
   await runs_on r 'n[12]'
 }
 
-test_status_reports_a_manual_failover_after_the_return_of_the_node() {
+fencing_test_status_reports_a_manual_failover_after_the_return_of_the_node() {
   start_cluster
   apply <<<"services.db = { $(daemon db), failover = 'manual', placement.preferred = ['n3'] }"
   power n3 off
@@ -106,7 +106,7 @@ test_status_reports_a_manual_failover_after_the_return_of_the_node() {
   await runs_on db n
 }
 
-test_status_reports_a_manual_failover_that_the_definition_has_lost_since() {
+fencing_test_status_reports_a_manual_failover_that_the_definition_has_lost_since() {
   start_cluster
   apply <<<"services.db = { $(daemon db), failover = 'manual', placement.preferred = ['n3'] }"
   power n3 off
@@ -120,7 +120,7 @@ test_status_reports_a_manual_failover_that_the_definition_has_lost_since() {
   await runs_on db n
 }
 
-test_failed_stop_outlasts_its_agent_until_the_node_has_ended_it() {
+fencing_test_failed_stop_outlasts_its_agent_until_the_node_has_ended_it() {
   start_cluster
   sentinel n3
   stuck_resource "fencing = 'none'"
@@ -136,6 +136,7 @@ test_failed_stop_outlasts_its_agent_until_the_node_has_ended_it() {
 }
 
 test_runner_of_a_killed_agent_gives_the_proof() {
+  use_default_timeouts
   start_cluster
   apply <<<"services.r = { $(daemon r), fencing = 'required', grace = '3s', placement.preferred = ['n3'] }"
   signal_agent n3 KILL
@@ -143,7 +144,7 @@ test_runner_of_a_killed_agent_gives_the_proof() {
   await says 'n3: the node reports' q history
 }
 
-test_runner_gives_the_proof_after_its_lock_has_expired() {
+fencing_test_runner_gives_the_proof_after_its_lock_has_expired() {
   start_cluster
   sentinel n3
   stuck_resource
@@ -156,7 +157,7 @@ test_runner_gives_the_proof_after_its_lock_has_expired() {
   await says 'n3: the node reports' q history
 }
 
-test_fencing_that_comes_after_the_loss_holds_the_failover() {
+fencing_test_fencing_that_comes_after_the_loss_holds_the_failover() {
   start_cluster
   apply <<<"services.db = { $(daemon db), grace = '1m', placement.preferred = ['n3'] }"
   signal_all n3 STOP
@@ -167,7 +168,7 @@ test_fencing_that_comes_after_the_loss_holds_the_failover() {
   await runs_on db 'n[12]'
 }
 
-test_long_grace_outlasts_a_rename_and_the_end_of_all_reservations() {
+fencing_test_long_grace_outlasts_a_rename_and_the_end_of_all_reservations() {
   start_cluster
   sentinel n3
   apply <<<"services.db = { $(daemon db), grace = '5m', placement.preferred = ['n3'] }"
@@ -189,7 +190,7 @@ test_power_off_tests_each_level() {
   exits 0 'n3 was switched off by b' q fence test n3 --power-off --level 2 --yes
 }
 
-test_faulty_levels_give_no_proof() {
+fencing_test_faulty_levels_give_no_proof() {
   start_cluster
   { pdu a && pdu b && pdu c && pdu d && echo '[fencing_levels]' && printf "%s = [['a'], ['b'], ['c'], ['d']]\n" n1 n2 n3; } | q fence apply - --yes
   q fence show | says 'nothing was changed' q fence apply - --yes
@@ -228,7 +229,7 @@ test_failed_stop_fences_a_member_and_the_second_time_leaves_it_off() {
   not is_on n3
 }
 
-test_power_off_test_finds_a_device_that_switches_nothing() {
+fencing_test_power_off_test_finds_a_device_that_switches_nothing() {
   start_cluster
   pdu a | q fence apply - --yes
   AT=n2 exits 0 'n1 was switched off by a' q fence test n1 --power-off --yes
@@ -248,7 +249,7 @@ test_power_off_test_finds_a_device_that_switches_nothing() {
   says 'no quorum without the node' q fence test n3 --power-off --yes
 }
 
-test_only_one_of_two_power_off_tests_runs() {
+fencing_test_only_one_of_two_power_off_tests_runs() {
   start_cluster
   pdu a | q fence apply - --yes
   q fence test n2 --power-off --yes &>"$R/first" &
@@ -258,7 +259,7 @@ test_only_one_of_two_power_off_tests_runs() {
   says 'n[23] was switched off by a' cat "$R"/{first,second}
 }
 
-test_power_off_test_gives_up_at_a_failed_stop() {
+fencing_test_power_off_test_gives_up_at_a_failed_stop() {
   start_cluster
   pdu a | q fence apply - --yes
   stuck_resource
@@ -266,7 +267,7 @@ test_power_off_test_gives_up_at_a_failed_stop() {
   not test -s "$R/power-cuts"
 }
 
-test_power_off_test_gives_up_if_a_service_starts_nowhere_else() {
+fencing_test_power_off_test_gives_up_if_a_service_starts_nowhere_else() {
   start_cluster
   pdu a | q fence apply - --yes
   apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', $ON_N3 }"
@@ -277,7 +278,7 @@ test_power_off_test_gives_up_if_a_service_starts_nowhere_else() {
   not test -s "$R/power-cuts"
 }
 
-test_plan_and_eviction_say_whether_a_device_acts() {
+fencing_test_plan_and_eviction_say_whether_a_device_acts() {
   start_cluster
   pdu a | q fence apply - --yes
   apply <<<"services.db = { $(daemon db), fencing = 'required', $ON_N3 }
@@ -286,7 +287,7 @@ test_plan_and_eviction_say_whether_a_device_acts() {
   says 'a device will switch it off' script -qec "quorate --endpoint unix:$R/n1/api.sock evict n3 --reason test" /dev/null <<<n
 }
 
-test_status_tells_that_a_node_with_manual_failover_is_off() {
+fencing_test_status_tells_that_a_node_with_manual_failover_is_off() {
   start_cluster
   { pdu a && echo 'power_on = false'; } | q fence apply - --yes
   apply <<<"groups.g = ['fs', 'db']
@@ -295,7 +296,7 @@ test_status_tells_that_a_node_with_manual_failover_is_off() {
   await says 'n3 keeps services waiting: it was switched off, but failover is manual' q status
 }
 
-test_outlet_of_a_node_that_returns_is_switched_on_without_power_on() {
+fencing_test_outlet_of_a_node_that_returns_is_switched_on_without_power_on() {
   start_cluster
   { pdu a && echo 'power_on = false'; } | q fence apply - --yes
   stuck_resource
@@ -306,7 +307,7 @@ test_outlet_of_a_node_that_returns_is_switched_on_without_power_on() {
   await says 'asks a to switch it on' q history
 }
 
-test_fencing_after_a_failed_stop_goes_on_under_the_next_primary() {
+fencing_test_fencing_after_a_failed_stop_goes_on_under_the_next_primary() {
   start_cluster
   pdu a | q fence apply - --yes
   apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', fence_on_stop_failure = true, loss_timeout = '10m', stop_timeout = '2s', placement.preferred = ['n1'] }"
@@ -316,7 +317,7 @@ test_fencing_after_a_failed_stop_goes_on_under_the_next_primary() {
   await runs_on r 'n[23]'
 }
 
-test_power_on_is_repeated_and_its_failure_fails_the_test() {
+fencing_test_power_on_is_repeated_and_its_failure_fails_the_test() {
   start_cluster
   pdu a | q fence apply - --yes
   echo busy >"$R/a.fault"
@@ -329,7 +330,7 @@ test_power_on_is_repeated_and_its_failure_fails_the_test() {
   exits 10 'n3 was switched off, but not on again' q fence test n3 --power-off --yes
 }
 
-test_plans_and_shutdown_announce_resets_by_the_watchdog() {
+fencing_test_plans_and_shutdown_announce_resets_by_the_watchdog() {
   local devices="fencing.w = { watchdog = '/run/watchdog9', nodes = ['n3'] }"
   start_cluster
   watchdog n3 &
@@ -340,7 +341,7 @@ test_plans_and_shutdown_announce_resets_by_the_watchdog() {
   exits 10 'its watchdog resets the machine' q shutdown --yes
 }
 
-test_power_off_test_with_swapped_plugs_restarts_one_node() {
+fencing_test_power_off_test_with_swapped_plugs_restarts_one_node() {
   start_cluster
   pdu a | sed "s/n2 = 'n2', n3 = 'n3'/n2 = 'n3', n3 = 'n2'/" | q fence apply - --yes
   stuck_resource
@@ -350,7 +351,7 @@ test_power_off_test_with_swapped_plugs_restarts_one_node() {
   exits 10 'gives no proof' q fence test n3
 }
 
-test_node_that_was_lost_in_maintenance_is_fenced_after_it() {
+fencing_test_node_that_was_lost_in_maintenance_is_fenced_after_it() {
   start_cluster
   pdu a | q fence apply - --yes
   stuck_resource
@@ -362,7 +363,7 @@ test_node_that_was_lost_in_maintenance_is_fenced_after_it() {
   says n3 cat "$R/power-cuts"
 }
 
-test_watchdog_resets_only_a_node_with_something_left() {
+fencing_test_watchdog_resets_only_a_node_with_something_left() {
   start_cluster
   for node in n1 n2 n3; do watchdog $node & done
   q fence apply - --yes <<<"fencing.w = { watchdog = '$R/trace', nodes = ['n1', 'n2', 'n3'] }"
@@ -414,7 +415,7 @@ test_watchdog_covers_later_members_of_a_group() {
   not is_on n3
 }
 
-test_call_ends_beside_a_frozen_agent_and_the_outlet_is_switched_on_again() {
+fencing_test_call_ends_beside_a_frozen_agent_and_the_outlet_is_switched_on_again() {
   start_cluster
   { pdu a && echo "parameters.delay = '4'"; } | says 'longer than the parameter delay' q fence apply - --yes
   pdu a | sed "s/'4s'/'10m'/" | q fence apply - --yes
@@ -430,7 +431,7 @@ test_call_ends_beside_a_frozen_agent_and_the_outlet_is_switched_on_again() {
   await says 'asks a to switch it on' q history
 }
 
-test_instance_on_a_lost_node_has_not_stopped_and_is_not_renamed() {
+fencing_test_instance_on_a_lost_node_has_not_stopped_and_is_not_renamed() {
   start_cluster
   apply <<<"services.db = { $(daemon db), fencing = 'required', placement.preferred = ['n3'] }"
   signal_all n3 STOP
@@ -442,7 +443,7 @@ test_instance_on_a_lost_node_has_not_stopped_and_is_not_renamed() {
   await traced '^n3 db starts$'
 }
 
-test_resource_that_may_run_on_a_lost_node_starts_under_no_name() {
+fencing_test_resource_that_may_run_on_a_lost_node_starts_under_no_name() {
   start_cluster
   stuck_resource "fencing = 'none'"
   q service restart r
@@ -460,7 +461,7 @@ test_resource_that_may_run_on_a_lost_node_starts_under_no_name() {
   not traced 'n[12] resource'
 }
 
-test_later_member_inherits_fence_on_stop_failure() {
+fencing_test_later_member_inherits_fence_on_stop_failure() {
   start_cluster
   pdu a | q fence apply - --yes
   apply <<<"services.fs = { $(daemon fs), fencing = 'required', fence_on_stop_failure = true, placement.preferred = ['n3'] }"
@@ -476,14 +477,14 @@ test_later_member_inherits_fence_on_stop_failure() {
   says n3 cat "$R/power-cuts"
 }
 
-test_power_off_test_names_a_service_without_another_node() {
+fencing_test_power_off_test_names_a_service_without_another_node() {
   start_cluster
   pdu a | q fence apply - --yes
   apply <<<"services.db = { $(daemon db), placement = { preferred = ['n3'], only_preferred = true } }"
   exits 0 'db/0 has no other node' q fence test n3 --power-off --yes
 }
 
-test_maintenance_of_a_service_without_fencing_spares_no_lost_node() {
+fencing_test_maintenance_of_a_service_without_fencing_spares_no_lost_node() {
   start_cluster
   pdu a | q fence apply - --yes
   stuck_resource
@@ -495,7 +496,7 @@ test_maintenance_of_a_service_without_fencing_spares_no_lost_node() {
   await runs_on r 'n[12]'
 }
 
-test_maintenance_cancels_a_power_off_test() {
+fencing_test_maintenance_cancels_a_power_off_test() {
   start_cluster
   pdu a | q fence apply - --yes
   apply <<<"services.db = { command = ['sh', '-c', 'trap : TERM; until [ -e /run/done ]; do sleep .1; done'], stop_timeout = '5m', $ON_N3 }"

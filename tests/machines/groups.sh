@@ -19,10 +19,10 @@ waits_for_the_retry_after() {
   on n3 rm /run/busy
   await traced 'n3 fs ended'
 }
-test_removed_group_waits_for_a_failed_stop() { waits_for_the_retry_after q service remove fs r --yes; }
-test_leaving_group_waits_for_a_failed_stop() { waits_for_the_retry_after signal_agent n3 TERM; }
+services_test_removed_group_waits_for_a_failed_stop() { waits_for_the_retry_after q service remove fs r --yes; }
+services_test_leaving_group_waits_for_a_failed_stop() { waits_for_the_retry_after signal_agent n3 TERM; }
 
-test_group_stays_after_the_removal_of_the_member_that_fails_to_stop() {
+services_test_group_stays_after_the_removal_of_the_member_that_fails_to_stop() {
   start_stuck_group
   q service move fs n1
   await says 'r/0 fails to stop on n3' q service why fs
@@ -34,7 +34,7 @@ test_group_stays_after_the_removal_of_the_member_that_fails_to_stop() {
   await runs_on fs n1
 }
 
-test_maintenance_covers_the_earlier_members_of_a_group() {
+services_test_maintenance_covers_the_earlier_members_of_a_group() {
   start_stuck_group
   sentinel n3
   q maintenance on --service r --reason test
@@ -43,7 +43,7 @@ test_maintenance_covers_the_earlier_members_of_a_group() {
   not traced 'fs stops'
 }
 
-test_node_in_maintenance_probes_a_new_resource() {
+services_test_node_in_maintenance_probes_a_new_resource() {
   start_cluster
   on n3 touch /run/resource
   q maintenance on --node n3 --reason test
@@ -54,7 +54,7 @@ test_node_in_maintenance_probes_a_new_resource() {
   not traced 'n[12] resource'
 }
 
-test_new_resource_waits_for_the_probe_of_a_lost_voter() {
+services_test_new_resource_waits_for_the_probe_of_a_lost_voter() {
   start_cluster
   on n3 touch /run/resource /run/slow
   q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required' }"
@@ -67,7 +67,7 @@ test_new_resource_waits_for_the_probe_of_a_lost_voter() {
   not traced 'n[12] resource'
 }
 
-test_probe_of_a_member_follows_the_fencing_of_its_group() {
+services_test_probe_of_a_member_follows_the_fencing_of_its_group() {
   start_cluster
   on n3 touch /run/unconfigured
   q service apply - --yes <<<"groups.g = ['fs', 'r']
@@ -75,7 +75,7 @@ test_probe_of_a_member_follows_the_fencing_of_its_group() {
   await says 'its probe fails on n3' q service why r
 }
 
-test_new_resource_waits_for_a_probe_that_gives_an_answer() {
+services_test_new_resource_waits_for_a_probe_that_gives_an_answer() {
   start_cluster
   on n3 touch /run/resource /run/unconfigured
   q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', placement.preferred = ['n1'] }"
@@ -87,7 +87,7 @@ test_new_resource_waits_for_a_probe_that_gives_an_answer() {
   not traced 'n[12] resource'
 }
 
-test_change_of_a_resource_warns_about_an_absent_voter() {
+services_test_change_of_a_resource_warns_about_an_absent_voter() {
   start_cluster
   stuck_resource
   power n2 off
@@ -95,7 +95,7 @@ test_change_of_a_resource_warns_about_an_absent_voter() {
   exits 0 'cannot be probed: n2' q service apply - --dry-run <<<"services.r = { ocf = { agent = 'lab:Resource', parameters.delay = '1' }, fencing = 'required' }"
 }
 
-test_start_of_a_group_probes_its_later_members_again() {
+services_test_start_of_a_group_probes_its_later_members_again() {
   start_stuck_group
   on n3 rm /run/busy
   q service stop fs --wait=60s
@@ -106,7 +106,7 @@ test_start_of_a_group_probes_its_later_members_again() {
   not eval 'on n2 test -e /run/resource && on n3 test -e /run/resource'
 }
 
-test_witness_stops_a_resource_before_it_starts_elsewhere() {
+services_test_witness_stops_a_resource_before_it_starts_elsewhere() {
   for node in n1 n2; do power $node on; done
   boot n3
   TIMING="$TIMING --vote=witness" start_agent n3
@@ -116,7 +116,7 @@ test_witness_stops_a_resource_before_it_starts_elsewhere() {
   not on n3 test -e /run/resource
 }
 
-test_storage_waits_for_a_voter_that_is_absent_when_maintenance_ends() {
+services_test_storage_waits_for_a_voter_that_is_absent_when_maintenance_ends() {
   start_cluster
   apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', health.interval = '200ms', placement.preferred = ['n3'] }"
   q maintenance on --reason test
@@ -132,7 +132,7 @@ test_storage_waits_for_a_voter_that_is_absent_when_maintenance_ends() {
   not eval 'on n2 test -e /run/resource && on n3 test -e /run/resource'
 }
 
-test_follower_of_storage_stops_first_without_requires() {
+services_test_follower_of_storage_stops_first_without_requires() {
   start_cluster
   local fs
   fs="$(daemon fs), fencing = 'required', placement.preferred = ['n3']"
@@ -148,7 +148,7 @@ test_follower_of_storage_stops_first_without_requires() {
   traced '^(n3 db starts,)?n3 db stops,n3 db ended,n3 fs stops'
 }
 
-test_storage_that_restarts_in_a_transition_waits_for_its_users() {
+services_test_storage_that_restarts_in_a_transition_waits_for_its_users() {
   start_cluster
   apply <<<"groups.g = ['fs', 'db']
     services.fs = { $(daemon fs), fencing = 'required', in_transition = 'restart', placement.preferred = ['n3'] }
@@ -165,7 +165,7 @@ plan() {
     services.b = { $fs, $2 }"
 }
 
-test_two_groups_cannot_share_a_device() {
+services_test_two_groups_cannot_share_a_device() {
   start_cluster
   exits 0 'a and b both use the device /dev/none' plan 'level = 0' 'level = 0'
   says 'put them in one group' plan "fencing = 'required'" 'level = 0'
@@ -186,7 +186,7 @@ test_two_groups_cannot_share_a_device() {
   exits 0 'm: several nodes use' q service apply - --dry-run <<<"services.m = { systemd = 'srv.mount', placement.instances = 2 }"
 }
 
-test_plan_does_not_promise_that_a_service_with_a_new_requirement_runs_on() {
+services_test_plan_does_not_promise_that_a_service_with_a_new_requirement_runs_on() {
   start_cluster
   apply <<<"services.db = { $(daemon db) }"
   not says 'db is changed, and keeps running' q service apply - --dry-run <<<"groups.g = ['fs', 'db']
@@ -194,7 +194,7 @@ test_plan_does_not_promise_that_a_service_with_a_new_requirement_runs_on() {
     services.db = { $(daemon db) }"
 }
 
-test_agent_leaves_once_only_a_failed_stop_is_left() {
+services_test_agent_leaves_once_only_a_failed_stop_is_left() {
   start_cluster
   apply <<<"services.fs = { $(daemon fs), fencing = 'required', stop_timeout = '10m', placement.preferred = ['n3'] }"
   stuck_resource "requires = ['fs'], placement.with = 'fs'"
@@ -211,7 +211,7 @@ test_agent_leaves_once_only_a_failed_stop_is_left() {
   not traced 'n[12] '
 }
 
-test_new_name_waits_for_the_failed_stop_of_the_old_one() {
+services_test_new_name_waits_for_the_failed_stop_of_the_old_one() {
   start_cluster
   stuck_resource
   q service remove r --yes
@@ -222,7 +222,7 @@ test_new_name_waits_for_the_failed_stop_of_the_old_one() {
   await runs_on new n
 }
 
-test_resource_that_could_start_nowhere_is_not_moved_or_restarted() {
+services_test_resource_that_could_start_nowhere_is_not_moved_or_restarted() {
   start_cluster
   apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', placement.preferred = ['n3'] }"
   signal_agent n2 TERM
@@ -237,7 +237,7 @@ test_resource_that_could_start_nowhere_is_not_moved_or_restarted() {
   runs_on r n3
 }
 
-test_plan_names_the_members_that_stay_down_and_rollback_is_refused() {
+services_test_plan_names_the_members_that_stay_down_and_rollback_is_refused() {
   group() {
     echo "groups.g = ['db', 'r', 'web']
       services = { db = { $(daemon db "$1") }, r = { ocf.agent = 'lab:Resource', fencing = 'required' }, web = { $(daemon web) } }
@@ -259,7 +259,7 @@ test_plan_names_the_members_that_stay_down_and_rollback_is_refused() {
   runs_on web n
 }
 
-test_resource_that_was_moved_by_hand_is_not_restarted_in_place() {
+services_test_resource_that_was_moved_by_hand_is_not_restarted_in_place() {
   start_cluster
   # The records of these services delay the one that lets r leave its node.
   { for name in a{1..15}; do echo "services.$name.command = ['sleep', '1d']"; done
@@ -273,7 +273,7 @@ test_resource_that_was_moved_by_hand_is_not_restarted_in_place() {
   not test -e "$R/stops"
 }
 
-test_resource_that_was_moved_by_hand_waits_for_the_check_on_its_former_node() {
+services_test_resource_that_was_moved_by_hand_waits_for_the_check_on_its_former_node() {
   start_cluster
   apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', monitor_timeout = '2m', placement.preferred = ['n3'] }"
   q maintenance on --reason test
@@ -290,7 +290,7 @@ test_resource_that_was_moved_by_hand_waits_for_the_check_on_its_former_node() {
   not test -e "$R/stops"
 }
 
-test_start_fails_while_a_later_member_lacks_a_proof() {
+services_test_start_fails_while_a_later_member_lacks_a_proof() {
   start_cluster
   apply <<<"groups.g = ['db', 'r']
     services = { db = { $(daemon db), fencing = 'required', placement.preferred = ['n1'] }, r.ocf.agent = 'lab:Resource' }"
@@ -301,7 +301,7 @@ test_start_fails_while_a_later_member_lacks_a_proof() {
   exits 10 'service why r' q service start db --wait=90s
 }
 
-test_status_does_not_deny_a_service_whose_agent_is_stopped_in_maintenance() {
+services_test_status_does_not_deny_a_service_whose_agent_is_stopped_in_maintenance() {
   start_cluster
   apply <<<"groups.g = ['fs', 'db']
     services = { fs = { $(daemon fs), fencing = 'required', placement.preferred = ['n3'] }, db = { $(daemon db) } }"
@@ -311,7 +311,7 @@ test_status_does_not_deny_a_service_whose_agent_is_stopped_in_maintenance() {
   not says 'does not run' q service why db
 }
 
-test_list_counts_the_instances_whose_change_waits_for_a_maintenance() {
+services_test_list_counts_the_instances_whose_change_waits_for_a_maintenance() {
   start_cluster
   apply <<<"services.web = { $(daemon web), placement.instances = 3 }"
   q maintenance on --reason test
@@ -320,20 +320,20 @@ test_list_counts_the_instances_whose_change_waits_for_a_maintenance() {
   says 'runs, but not as defined' q service why web
 }
 
-test_drain_names_the_instance_that_it_costs() {
+services_test_drain_names_the_instance_that_it_costs() {
   start_cluster
   apply <<<"services.web = { $(daemon web), placement.instances = 3 }"
   exits 0 'drained, but web/. can run nowhere' q drain n3 --reason test --wait=90s
 }
 
-test_signals_for_a_reload_leave_the_agent_running() {
+services_test_signals_for_a_reload_leave_the_agent_running() {
   start_cluster
   for signal in USR1 USR2 HUP; do signal_agent n1 $signal; done
   await grep -q 'SIGHUP has no effect' "$R/n1.log"
   has_members 3
 }
 
-test_list_and_forecast_name_the_node_that_a_group_has_not_left() {
+services_test_list_and_forecast_name_the_node_that_a_group_has_not_left() {
   start_cluster
   apply <<<"groups.g = ['fs', 'db']
     services.fs = { $(daemon fs), fencing = 'required', placement.preferred = ['n3'] }
@@ -344,7 +344,7 @@ test_list_and_forecast_name_the_node_that_a_group_has_not_left() {
   not says 'fs/0 +n2' q recovery what-if --fail n2
 }
 
-test_drain_leaves_a_group_with_its_member_in_maintenance() {
+services_test_drain_leaves_a_group_with_its_member_in_maintenance() {
   start_cluster
   apply <<<"groups.g = ['fs', 'db']
     services = { fs = { $(daemon fs), fencing = 'required', placement.preferred = ['n3'] }, db = { $(daemon db) } }"
@@ -356,7 +356,7 @@ test_drain_leaves_a_group_with_its_member_in_maintenance() {
   await runs_on db 'n[12]'
 }
 
-test_members_of_a_group_roll_back_in_one_step() {
+services_test_members_of_a_group_roll_back_in_one_step() {
   local services
   services="services = { a = { $(daemon a) }, b = { $(daemon b) } }"
   start_cluster
@@ -367,7 +367,7 @@ test_members_of_a_group_roll_back_in_one_step() {
   says 'with = "a"' q service show b --toml
 }
 
-test_services_that_join_a_group_while_they_run_stop_in_order() {
+services_test_services_that_join_a_group_while_they_run_stop_in_order() {
   local services
   services="services = { fs = { $(daemon fs), placement.preferred = ['n3'] }, db = { $(daemon db 2), placement.preferred = ['n3'] } }"
   start_cluster
@@ -377,14 +377,14 @@ test_services_that_join_a_group_while_they_run_stop_in_order() {
   traced 'db ended,n3 fs stops'
 }
 
-test_plan_warns_of_a_member_without_its_list_and_not_of_a_check_level() {
+services_test_plan_warns_of_a_member_without_its_list_and_not_of_a_check_level() {
   start_stuck_group
   apply <<<"services.fs = { $(daemon fs), fencing = 'required', $ON_N3 }"
   says 'r leaves the group of fs' q service apply - --dry-run <<<"services.r.ocf.agent = 'lab:Resource'"
   not says 'no parameter' q service apply - --dry-run <<<"services.d.ocf = { agent = 'heartbeat:Dummy', parameters.OCF_CHECK_LEVEL = '10' }"
 }
 
-test_forecast_names_a_missing_program() {
+services_test_forecast_names_a_missing_program() {
   start_cluster
   on n1 touch /run/uninstalled
   apply <<<"services.r = { ocf.agent = 'lab:Resource', placement.preferred = ['n3', 'n1'] }"
@@ -393,7 +393,7 @@ test_forecast_names_a_missing_program() {
   await not says 'misses a program' q recovery what-if --drain n3
 }
 
-test_start_after_a_wait_finds_the_copy_on_a_node_in_maintenance() {
+services_test_start_after_a_wait_finds_the_copy_on_a_node_in_maintenance() {
   start_cluster
   q maintenance on --node n2 --reason test
   q service apply - --yes <<<"groups.g = ['san', 'r']
@@ -407,7 +407,7 @@ test_start_after_a_wait_finds_the_copy_on_a_node_in_maintenance() {
   not traced 'resource starts'
 }
 
-test_shutdown_passes_an_empty_node_in_maintenance() {
+services_test_shutdown_passes_an_empty_node_in_maintenance() {
   start_cluster
   apply <<<"services.db = { $(daemon db), $ON_N3 }"
   q maintenance on --node n3 --reason test
@@ -419,7 +419,7 @@ test_shutdown_passes_an_empty_node_in_maintenance() {
   await test -e "$R/n2.exit"
 }
 
-test_drain_waits_for_the_next_node_after_a_failed_start() {
+services_test_drain_waits_for_the_next_node_after_a_failed_start() {
   start_cluster
   apply <<<"groups.g = ['r', 'db']
     services.r = { ocf.agent = 'lab:Resource', fencing = 'required', placement.preferred = ['n3', 'n2', 'n1'] }
@@ -429,13 +429,13 @@ test_drain_waits_for_the_next_node_after_a_failed_start() {
   runs_on db n1
 }
 
-test_plan_warns_of_a_preference_of_a_later_member() {
+services_test_plan_warns_of_a_preference_of_a_later_member() {
   start_cluster
   says 'db: placement.preferred has no effect in a group' q service apply - --dry-run <<<"groups.g = ['fs', 'db']
     services = { fs = { $(daemon fs) }, db = { $(daemon db), $ON_N3 } }"
 }
 
-test_plan_warns_of_a_preference_for_an_unknown_node() {
+services_test_plan_warns_of_a_preference_for_an_unknown_node() {
   start_cluster
   q service apply - --dry-run &>"$R/plan" <<<"services.web = { $(daemon web), placement.preferred = ['n1', 'm2'] }
     services.db = { $(daemon db), placement.instances = 3, promoted = { promote = ['true'], demote = ['true'], score = ['true'], preferred = ['m3'] } }"
@@ -443,7 +443,7 @@ test_plan_warns_of_a_preference_for_an_unknown_node() {
   grep 'service db:promoted: it prefers nodes that are not members: m3$' "$R/plan"
 }
 
-test_history_names_a_rollback_that_restarts_nothing() {
+services_test_history_names_a_rollback_that_restarts_nothing() {
   start_cluster
   apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required' }"
   apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', stop_timeout = '1m' }"
@@ -452,7 +452,7 @@ test_history_names_a_rollback_that_restarts_nothing() {
   not traced 'starts.*starts'
 }
 
-test_move_back_names_the_failed_stop() {
+services_test_move_back_names_the_failed_stop() {
   start_cluster
   stuck_resource
   q service move r n2
@@ -461,7 +461,7 @@ test_move_back_names_the_failed_stop() {
   exits 6 'r/0 .*(fails to stop|stopping)' q service move r n3 --wait=2s
 }
 
-test_end_of_maintenance_waits_for_a_node_that_has_just_joined() {
+services_test_end_of_maintenance_waits_for_a_node_that_has_just_joined() {
   start_cluster
   apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', placement.preferred = ['n1'] }"
   q maintenance on --node n3 --reason test
@@ -474,7 +474,7 @@ test_end_of_maintenance_waits_for_a_node_that_has_just_joined() {
   q maintenance off --node n3 --wait=60s
 }
 
-test_stop_and_restart_name_the_maintenance_of_their_group() {
+services_test_stop_and_restart_name_the_maintenance_of_their_group() {
   start_cluster
   apply <<<"groups.g = ['fs', 'db']
     services = { fs = { $(daemon fs), fencing = 'required' }, db = { $(daemon db) } }"
@@ -483,14 +483,14 @@ test_stop_and_restart_name_the_maintenance_of_their_group() {
   exits 6 'db/0 on n. is in maintenance' q service stop db --wait=60s
 }
 
-test_plan_warns_of_the_default_loss_timeout_of_a_database() {
+services_test_plan_warns_of_the_default_loss_timeout_of_a_database() {
   local db="services.db = { ocf.agent = 'heartbeat:pgsql', fencing = 'required'"
   start_cluster
   says 'db: .* set loss_timeout' q service apply - --dry-run <<<"$db }"
   not says 'set loss_timeout' q service apply - --dry-run <<<"$db, loss_timeout = '5s' }"
 }
 
-test_end_of_maintenance_asks_about_a_command_with_the_fencing_of_its_group() {
+services_test_end_of_maintenance_asks_about_a_command_with_the_fencing_of_its_group() {
   start_cluster
   apply <<<"groups.g = ['r', 'db']
     services = { r = { ocf.agent = 'lab:Resource', fencing = 'required', $ON_N3 }, db.command = ['sleep', '2d'] }"

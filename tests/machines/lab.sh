@@ -119,7 +119,10 @@ watchdog() {
 
 # Agents on a busy machine must not lose each other.
 TIMING='--heartbeat=200ms --detect-timeout=3s --lease=2s --damping-min=1s --damping-max=2s --redial-max=1s'
+# Gives the agents that start from now on the timeouts that users have.
+use_default_timeouts() { touch "$R/default-timeouts"; }
 agent_command() {
+  [ ! -e "$R/default-timeouts" ] || local TIMING=
   echo "$(command -v quorated) --node-name $1 --data-dir $R/$1 --peer-listen 10.0.0.${1#n}:7100 --bootstrap-expect 3" \
     --seed=10.0.0.{1,2,3}:7100 --http-listen 127.0.0.1:7200 "$TIMING"
 }

@@ -58,14 +58,14 @@ start_mariadb_example() {
   writes_on n1 1
 }
 
-database_test_mariadb_stops_during_its_start() {
+mariadb_test_stops_during_its_start() {
   local delay
   prepare_mariadb_example
   # The stop signal is the fault, and must hit each part of the start.
   for delay in 0.{1..8}; do exits 124 '' on n1 timeout --foreground --kill-after 60 "$delay" "$R/mariadb-role" start; done
 }
 
-database_test_mariadb_refuses_filters_and_tables_without_transactions() {
+mariadb_test_refuses_filters_and_tables_without_transactions() {
   local node
   prepare_mariadb_example
   for node in n1 n2 n3; do
@@ -86,7 +86,7 @@ database_test_mariadb_refuses_filters_and_tables_without_transactions() {
   on n1 "$R/mariadb-role" health
 }
 
-database_test_mariadb_with_gtids_skips_no_write() {
+mariadb_test_with_gtids_skips_no_write() {
   local node
   start_mariadb_example
   q drain n3 --reason test --wait=90s
@@ -123,7 +123,7 @@ database_test_mariadb_with_gtids_skips_no_write() {
   exits 1 'made as a replica' on n1 "$R/mariadb-role" score
 }
 
-database_test_mariadb_keeps_writes_across_restarts() {
+mariadb_test_keeps_writes_across_restarts() {
   local node
   start_mariadb_example
 
@@ -155,7 +155,7 @@ database_test_mariadb_keeps_writes_across_restarts() {
   await mariadb_is_primary n1
 }
 
-database_test_mariadb_skips_no_write_in_its_relay_log() {
+mariadb_test_skips_no_write_in_its_relay_log() {
   local file size
   start_mariadb_example
 
@@ -180,7 +180,7 @@ database_test_mariadb_skips_no_write_in_its_relay_log() {
   await mariadb_has n3 4
 }
 
-database_test_mariadb_lets_no_application_write_after_its_demotion() {
+mariadb_test_lets_no_application_write_after_its_demotion() {
   start_mariadb_example
   mariadb n1 'create user app@localhost, admin@localhost; grant all on test.* to app@localhost; grant all on *.* to admin@localhost'
   mariadb n1 'create procedure test.add_number(x int) insert into test.numbers values (x)'
@@ -207,7 +207,7 @@ database_test_mariadb_lets_no_application_write_after_its_demotion() {
   q service switchover db --to n3 --wait=90s
 }
 
-slow_test_mariadb_closes_its_clients_with_one_connection_and_repeats_a_refused_one() {
+mariadb_test_closes_its_clients_with_one_connection_and_repeats_a_refused_one() {
   start_mariadb_example
   mariadb n1 'create user app@localhost'
   on n3 sh -c 'for _ in $(seq 50); do mysql -u app -e "do sleep(1000)" & done; wait' &
@@ -224,7 +224,7 @@ END
   (($(wc -l <"$R/calls") < 30))
 }
 
-slow_test_mariadb_gets_its_own_writes_back_after_a_repair() {
+mariadb_test_gets_its_own_writes_back_after_a_repair() {
   start_mariadb_example
   q drain n3 --reason test --wait=90s
   mariadb_write n1 2
@@ -253,7 +253,7 @@ slow_test_mariadb_gets_its_own_writes_back_after_a_repair() {
   await says InnoDB mariadb n1 'show create table test.old'
 }
 
-database_test_mariadb_replica_runs_on_with_a_full_disk() {
+mariadb_test_replica_runs_on_with_a_full_disk() {
   local folder=$R/n3.disk/var/lib/mysql
   mkdir -p "$folder"
   mount -t tmpfs -o size=200M none "$folder"
@@ -277,7 +277,7 @@ start_mariadb_without_log() {
   mariadb_write n1 2
 }
 
-database_test_mariadb_replica_without_a_binary_log_applies_nothing_twice() {
+mariadb_test_replica_without_a_binary_log_applies_nothing_twice() {
   start_mariadb_without_log n3
   await says 'needs a new copy' q status
   await mariadb_has n3 2
@@ -286,7 +286,7 @@ database_test_mariadb_replica_without_a_binary_log_applies_nothing_twice() {
   mariadb_has n3 2
 }
 
-database_test_mariadb_keeps_its_role_after_writes_without_a_binary_log() {
+mariadb_test_keeps_its_role_after_writes_without_a_binary_log() {
   start_mariadb_without_log n1
   await in_sync db n1
   q service stop db --wait=90s
@@ -295,7 +295,7 @@ database_test_mariadb_keeps_its_role_after_writes_without_a_binary_log() {
   (($(on n1 "$R/mariadb-role" score) >> 56 == 1))
 }
 
-database_test_mariadb_notices_deleted_files() {
+mariadb_test_notices_deleted_files() {
   start_mariadb_example
   # After a crash, MariaDB itself may refuse to start without its logs.
   q drain n1 --reason test --wait=90s
@@ -308,7 +308,7 @@ database_test_mariadb_notices_deleted_files() {
   await says 'its files in .* are gone' q history
 }
 
-database_test_mariadb_follows_despite_a_damaged_master_info_and_hides_its_password() {
+mariadb_test_follows_despite_a_damaged_master_info_and_hides_its_password() {
   start_mariadb_example
   power n2 off
   : >"$R/n2.disk/var/lib/mysql/master.info"

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The order of starts and stops in moves, and resources that operators handle themselves (R1, U6, U7).
 
-test_moves_and_fencing_keep_the_order_of_starts() {
+services_test_moves_and_fencing_keep_the_order_of_starts() {
   start_cluster
   stuck_resource "fencing = 'required', ocf.parameters.delay = '2'"
   apply <<<"services.with = { $(daemon with), placement.with = 'r' }
@@ -19,7 +19,7 @@ test_moves_and_fencing_keep_the_order_of_starts() {
   await traced 'n3 resource starts,n3 with starts'
 }
 
-test_move_outlasts_the_loss_of_another_node() {
+services_test_move_outlasts_the_loss_of_another_node() {
   start_stuck_group
   q service move fs n1
   await says 'r/0 fails to stop on n3' q history
@@ -29,7 +29,7 @@ test_move_outlasts_the_loss_of_another_node() {
   await runs_on r n1
 }
 
-test_dependent_runs_on_while_an_instance_of_its_requirement_arrives() {
+services_test_dependent_runs_on_while_an_instance_of_its_requirement_arrives() {
   start_cluster
   apply <<<"services.api = { $(daemon api), placement = { instances = 2, preferred = ['n3', 'n2'] } }
     services.app = { $(daemon app), requires = ['api'], placement.preferred = ['n1'] }"
@@ -38,7 +38,7 @@ test_dependent_runs_on_while_an_instance_of_its_requirement_arrives() {
   not traced 'app stops'
 }
 
-test_service_with_a_level_stops_before_lower_levels() {
+services_test_service_with_a_level_stops_before_lower_levels() {
   start_cluster
   apply <<<"services.store = { $(daemon store), placement.preferred = ['n2'] }
     services.app = { $(daemon app 2), level = 5, placement.preferred = ['n3'] }"
@@ -46,7 +46,7 @@ test_service_with_a_level_stops_before_lower_levels() {
   traced 'app ended,n2 store stops'
 }
 
-test_service_waits_for_the_end_of_one_that_runs_apart() {
+services_test_service_waits_for_the_end_of_one_that_runs_apart() {
   start_cluster
   apply <<<"services.a = { $(daemon a 3), placement.preferred = ['n3'] }
     services.b = { $(daemon b), placement = { apart = ['a'], preferred = ['n2'] } }"
@@ -57,7 +57,7 @@ test_service_waits_for_the_end_of_one_that_runs_apart() {
   exits 5 'in maintenance' q service move a n2
 }
 
-test_failed_member_stays_below_a_failed_stop_until_the_operator_confirms() {
+services_test_failed_member_stays_below_a_failed_stop_until_the_operator_confirms() {
   start_cluster
   apply <<<"services.vg = { $(daemon vg), placement.preferred = ['n3'], health = { command = ['test', '!', '-e', '/run/ill'], interval = '300ms', timeout = '20s' } }"
   stuck_resource "requires = ['vg'], placement.with = 'vg'"
@@ -74,7 +74,7 @@ test_failed_member_stays_below_a_failed_stop_until_the_operator_confirms() {
   await says 'r/0 counts as ended on n3' q history
 }
 
-test_end_of_maintenance_probes_all_nodes() {
+services_test_end_of_maintenance_probes_all_nodes() {
   start_cluster
   stuck_resource
   q maintenance on --node n3 --reason test
@@ -91,7 +91,7 @@ test_end_of_maintenance_probes_all_nodes() {
   await says 'a probe found service r on n2' q history
 }
 
-test_node_without_the_secret_probes_and_is_not_fenced_for_it() {
+services_test_node_without_the_secret_probes_and_is_not_fenced_for_it() {
   start_cluster
   pdu a | q fence apply - --yes
   on n3 cp "$R/password" /run
@@ -109,7 +109,7 @@ test_node_without_the_secret_probes_and_is_not_fenced_for_it() {
   not test -s "$R/power-cuts"
 }
 
-test_node_that_has_left_in_maintenance_is_not_fenced_after_it() {
+services_test_node_that_has_left_in_maintenance_is_not_fenced_after_it() {
   start_cluster
   pdu a | q fence apply - --yes
   stuck_resource
@@ -124,7 +124,7 @@ test_node_that_has_left_in_maintenance_is_not_fenced_after_it() {
   await traced '^n3 resource starts$'
 }
 
-test_failed_stop_of_a_removed_service_fences() {
+services_test_failed_stop_of_a_removed_service_fences() {
   start_cluster
   pdu a | q fence apply - --yes
   stuck_resource "fencing = 'required', fence_on_stop_failure = true"
@@ -132,7 +132,7 @@ test_failed_stop_of_a_removed_service_fences() {
   await says 'n3: switched off by a' q history
 }
 
-test_shutdown_gives_up_a_failed_stop() {
+services_test_shutdown_gives_up_a_failed_stop() {
   start_stuck_group
   q shutdown --yes &
   await traced 'n3 fs ended'
@@ -145,7 +145,7 @@ start_fenced_group() {
   sentinel n3
 }
 
-test_group_starts_elsewhere_only_after_its_last_member_has_ended() {
+services_test_group_starts_elsewhere_only_after_its_last_member_has_ended() {
   start_fenced_group
   signal_agent n3 KILL
   await traced 'n3 vg ended'
@@ -154,7 +154,7 @@ test_group_starts_elsewhere_only_after_its_last_member_has_ended() {
   await runs_on r 'n[12]'
 }
 
-test_storage_stays_below_a_failed_stop_until_its_node_is_fenced() {
+services_test_storage_stays_below_a_failed_stop_until_its_node_is_fenced() {
   start_cluster
   pdu a | q fence apply - --yes
   apply <<<"services.base = { $(daemon base), placement.preferred = ['n3'] }
@@ -166,7 +166,7 @@ test_storage_stays_below_a_failed_stop_until_its_node_is_fenced() {
   not traced 'n3 vg stops'
 }
 
-test_earlier_member_waits_for_the_proof_of_a_later_one() {
+services_test_earlier_member_waits_for_the_proof_of_a_later_one() {
   start_cluster
   apply <<<"services.vg = { $(daemon vg), placement.preferred = ['n3'] }"
   stuck_resource "requires = ['vg'], placement.with = 'vg', fencing = 'required'"
@@ -178,7 +178,7 @@ test_earlier_member_waits_for_the_proof_of_a_later_one() {
   await runs_on r 'n[12]'
 }
 
-test_storage_stays_below_a_removed_service_that_fails_to_stop() {
+services_test_storage_stays_below_a_removed_service_that_fails_to_stop() {
   start_fenced_group
   q service remove r --yes
   await says 'r/0 fails to stop on n3' q history
@@ -210,10 +210,10 @@ waits_for_the_loss_of_a_prober() {
   q fence confirm n2 --yes
   await runs_on r n1
 }
-test_second_copy_outlasts_the_loss_of_its_node() { waits_for_the_loss_of_a_prober /run/resource /run/busy; }
-test_unfinished_probe_outlasts_the_loss_of_its_node() { waits_for_the_loss_of_a_prober /run/slow; }
+services_test_second_copy_outlasts_the_loss_of_its_node() { waits_for_the_loss_of_a_prober /run/resource /run/busy; }
+services_test_unfinished_probe_outlasts_the_loss_of_its_node() { waits_for_the_loss_of_a_prober /run/slow; }
 
-test_agent_leaves_a_resource_that_it_has_found_in_maintenance() {
+services_test_agent_leaves_a_resource_that_it_has_found_in_maintenance() {
   start_cluster
   on n3 touch /run/resource
   q maintenance on --node n3 --reason test
@@ -236,7 +236,7 @@ test_probe_checks_a_stop_after_a_failed_start() {
   not traced resource
 }
 
-test_node_without_the_software_is_skipped_but_a_failed_stop_is_not() {
+services_test_node_without_the_software_is_skipped_but_a_failed_stop_is_not() {
   start_cluster
   on n3 touch /run/uninstalled
   on n2 touch /run/misconfigured /run/blind
@@ -255,7 +255,7 @@ test_storage_is_not_ready_after_its_runner_was_killed() {
   on n3 test -e /run/resource
 }
 
-test_single_instance_waits_for_those_of_every_member() {
+services_test_single_instance_waits_for_those_of_every_member() {
   start_cluster
   apply <<<"services.r = { ocf.agent = 'lab:Resource', placement.every_member = true }"
   on n3 touch /run/busy
@@ -268,7 +268,7 @@ test_single_instance_waits_for_those_of_every_member() {
   await runs_on r n
 }
 
-test_change_during_a_probe_is_probed_too() {
+services_test_change_during_a_probe_is_probed_too() {
   start_cluster
   apply <<<"services.r = { ocf.agent = 'lab:Resource', placement.preferred = ['n1'] }"
   on n3 touch /run/slow
@@ -288,7 +288,7 @@ test_stopped_runner_is_resumed() {
   await traced 'starts,n. resource starts'
 }
 
-test_history_has_the_cause_of_a_failed_stop_after_its_timeout() {
+services_test_history_has_the_cause_of_a_failed_stop_after_its_timeout() {
   start_cluster
   stuck_resource "ocf.parameters.password = 'old'"
   on n3 touch /run/hung
@@ -298,7 +298,7 @@ test_history_has_the_cause_of_a_failed_stop_after_its_timeout() {
   await says 'r/0 fails to stop on n3.*no login with old' q history
 }
 
-test_status_reports_a_standby_that_has_lost_a_secret() {
+services_test_status_reports_a_standby_that_has_lost_a_secret() {
   start_cluster
   for node in n1 n2 n3; do on $node cp "$R/daemon" /run/password; done
   stuck_resource "fencing = 'required', secrets.key = '/run/password'"
@@ -309,7 +309,7 @@ test_status_reports_a_standby_that_has_lost_a_secret() {
   await traced '^n3 resource starts$'
 }
 
-test_stop_has_failed_after_one_attempt_with_the_time_of_the_metadata() {
+services_test_stop_has_failed_after_one_attempt_with_the_time_of_the_metadata() {
   sed 's|^  stop)|& if mkdir /run/once; then echo ocf-exit-reason:first attempt >\&2; fi|' "$HERE/Resource" >"$OCF_ROOT/resource.d/lab/Once"
   chmod +x "$OCF_ROOT/resource.d/lab/Once"
   start_cluster
@@ -333,7 +333,7 @@ test_service_ends_without_quorum_while_its_data_folder_hangs() {
   await says 'slot=db state=Waiting' cat "$R/n3.log"
 }
 
-test_stopped_service_in_maintenance_is_shown_to_run() {
+services_test_stopped_service_in_maintenance_is_shown_to_run() {
   start_cluster
   sentinel n3
   q maintenance on --service sentinel --reason test

@@ -22,7 +22,7 @@ database_test_postgres_keeps_confirmed_rows() {
   (($(awk '$1 == "direct" { last = $3 } END { print "0x" last }' "$R/writes") > 20))
 }
 
-database_test_postgres_keeps_the_unlogged_rows_of_an_existing_database() {
+postgres_test_keeps_the_unlogged_rows_of_an_existing_database() {
   load_example
   prepare_machines
   local -x OCF_RESKEY_bindir=$BIN OCF_RESKEY_pgdata=$R/n1.disk$DATA QUORATE_PROMOTED_NODES=''
@@ -40,7 +40,7 @@ database_test_postgres_keeps_the_unlogged_rows_of_an_existing_database() {
   exits 1 'configuration has an error.*shared_buffers' /usr/local/sbin/pg-rewind
 }
 
-slow_test_postgres_replicas_with_a_password_get_the_higher_limits_of_their_primary() {
+postgres_test_replicas_with_a_password_get_the_higher_limits_of_their_primary() {
   local old new other
   export AWAIT_SECONDS=180
   load_example quorate
@@ -61,7 +61,7 @@ slow_test_postgres_replicas_with_a_password_get_the_higher_limits_of_their_prima
   for other in $(others "$new"); do await says '^99$' sql "$other" 'select from t; show max_locks_per_transaction'; done
 }
 
-database_test_postgres_that_was_restarted_by_hand_ends_although_its_resource_agent_fails() {
+postgres_test_that_was_restarted_by_hand_ends_although_its_resource_agent_fails() {
   local old
   export AWAIT_SECONDS=180
   load_example quorate
@@ -79,7 +79,7 @@ database_test_postgres_that_was_restarted_by_hand_ends_although_its_resource_age
   not sql "$old" 'select 1'
 }
 
-slow_test_postgres_keeps_a_primary_when_it_gets_the_score_command() {
+postgres_test_keeps_a_primary_when_it_gets_the_score_command() {
   export AWAIT_SECONDS=180
   load_example quorate
   prepare_machines
@@ -94,13 +94,13 @@ slow_test_postgres_keeps_a_primary_when_it_gets_the_score_command() {
   await sql "$(promoted_node)" 'insert into t values (1)'
 }
 
-slow_test_postgres_returns_after_fencing() {
+postgres_test_returns_after_fencing() {
   export AWAIT_SECONDS=180
   load_example steps fencing
   run_steps lost_machine
 }
 
-slow_test_postgres_that_has_diverged_confirms_only_rows_that_it_has() {
+postgres_test_that_has_diverged_confirms_only_rows_that_it_has() {
   local old new other
   export AWAIT_SECONDS=180
   load_example quorate
@@ -133,7 +133,7 @@ slow_test_postgres_that_has_diverged_confirms_only_rows_that_it_has() {
   await says '^-1.0$' sql "$old" 'select min(i), max(i) from t'
 }
 
-slow_test_postgres_switches_over_although_a_third_server_is_down_in_the_election() {
+postgres_test_switches_over_although_a_third_server_is_down_in_the_election() {
   local old new other
   export AWAIT_SECONDS=180
   load_example quorate
@@ -156,7 +156,7 @@ slow_test_postgres_switches_over_although_a_third_server_is_down_in_the_election
   not on "$other" test -e /run/crash
 }
 
-slow_test_postgres_is_forced_to_a_replica_that_lags() {
+postgres_test_is_forced_to_a_replica_that_lags() {
   local old new
   export AWAIT_SECONDS=180
   load_example quorate
@@ -176,7 +176,7 @@ slow_test_postgres_is_forced_to_a_replica_that_lags() {
   await says '^-1$' sql "$old" 'select max(i) from t'
 }
 
-slow_test_postgres_that_was_promoted_by_hand_wins_no_election() {
+postgres_test_that_was_promoted_by_hand_wins_no_election() {
   local old stale other
   export AWAIT_SECONDS=180
   load_example quorate
@@ -200,7 +200,7 @@ slow_test_postgres_that_was_promoted_by_hand_wins_no_election() {
   await is_settled
 }
 
-slow_test_postgres_on_another_port_reports_a_replica_that_has_missed_too_much() {
+postgres_test_on_another_port_reports_a_replica_that_has_missed_too_much() {
   local old stale
   export AWAIT_SECONDS=180
   load_example quorate
@@ -233,7 +233,7 @@ slow_test_postgres_on_another_port_reports_a_replica_that_has_missed_too_much() 
   await says '^2$' sql "$old" "select count(*) from pg_stat_replication where sync_state = 'quorum'"
 }
 
-slow_test_postgres_with_a_replication_user_archives_each_timeline() {
+postgres_test_with_a_replication_user_archives_each_timeline() {
   local number
   export AWAIT_SECONDS=180
   load_example quorate
@@ -252,7 +252,7 @@ slow_test_postgres_with_a_replication_user_archives_each_timeline() {
   await test -e "$R/archive/$(sql n1 'select pg_walfile_name(pg_switch_wal())')"
 }
 
-slow_test_postgres_changes_roles_without_its_archive_and_uses_it_for_a_stale_copy() {
+postgres_test_changes_roles_without_its_archive_and_uses_it_for_a_stale_copy() {
   local old new stale
   export AWAIT_SECONDS=180
   load_example quorate
@@ -280,7 +280,7 @@ slow_test_postgres_changes_roles_without_its_archive_and_uses_it_for_a_stale_cop
   await says '^2$' sql "$new" "select count(*) from pg_stat_replication where sync_state = 'quorum'"
 }
 
-slow_test_postgres_with_a_full_disk_gives_up_its_role() {
+postgres_test_with_a_full_disk_gives_up_its_role() {
   local node old
   export AWAIT_SECONDS=180
   load_example quorate
@@ -296,7 +296,7 @@ slow_test_postgres_with_a_full_disk_gives_up_its_role() {
   says '^1$' sql "$(promoted_node)" 'select min(i) from t'
 }
 
-slow_test_postgres_is_not_promoted_while_its_replicas_confirm_for_a_primary_without_agent() {
+postgres_test_is_not_promoted_while_its_replicas_confirm_for_a_primary_without_agent() {
   local old
   export AWAIT_SECONDS=180
   load_example quorate
@@ -315,7 +315,7 @@ slow_test_postgres_is_not_promoted_while_its_replicas_confirm_for_a_primary_with
   await says '^1$' sql "$(promoted_node)" 'table t'
 }
 
-slow_test_postgres_of_another_database_is_not_ready_and_has_no_score() {
+postgres_test_of_another_database_is_not_ready_and_has_no_score() {
   local node folder
   load_example quorate
   prepare_machines
@@ -334,7 +334,7 @@ slow_test_postgres_of_another_database_is_not_ready_and_has_no_score() {
   not says 'exited with 1' q history
 }
 
-slow_test_postgres_does_not_switch_over_during_a_rewind() {
+postgres_test_does_not_switch_over_during_a_rewind() {
   export AWAIT_SECONDS=180
   load_example quorate
   prepare_machines
@@ -351,7 +351,7 @@ slow_test_postgres_does_not_switch_over_during_a_rewind() {
   await q service switchover pg --dry-run
 }
 
-slow_test_postgres_whose_disk_hangs_is_reported_and_keeps_its_rows() {
+postgres_test_whose_disk_hangs_is_reported_and_keeps_its_rows() {
   local disk=$R/n1.disk/var/lib/postgresql
   export AWAIT_SECONDS=180
   load_example quorate
@@ -372,7 +372,7 @@ slow_test_postgres_whose_disk_hangs_is_reported_and_keeps_its_rows() {
   says '^2$' sql "$(promoted_node)" 'table t'
 }
 
-slow_test_postgres_is_rewound_with_a_long_log_and_read_only_files() {
+postgres_test_is_rewound_with_a_long_log_and_read_only_files() {
   local node old
   export AWAIT_SECONDS=180
   load_example quorate
@@ -403,7 +403,7 @@ slow_test_postgres_is_rewound_with_a_long_log_and_read_only_files() {
   await says '^1$' sql "$old" 'select max(i) from t'
 }
 
-slow_test_postgres_commits_after_a_failover_despite_slots_and_queries() {
+postgres_test_commits_after_a_failover_despite_slots_and_queries() {
   local node old
   export AWAIT_SECONDS=180
   load_example quorate
@@ -428,7 +428,7 @@ slow_test_postgres_commits_after_a_failover_despite_slots_and_queries() {
   await sql "$(promoted_node)" 'insert into t values (1)'
 }
 
-slow_test_postgres_from_a_backup_gets_a_new_timeline() {
+postgres_test_from_a_backup_gets_a_new_timeline() {
   local node before
   timeline() { sql "$(promoted_node)" 'select left(pg_walfile_name(pg_current_wal_lsn()), 8)'; }
   export AWAIT_SECONDS=180
@@ -448,14 +448,14 @@ slow_test_postgres_from_a_backup_gets_a_new_timeline() {
   ((0x$(timeline) > 0x$before))
 }
 
-database_test_postgres_refuses_to_start_without_a_tablespace() {
+postgres_test_refuses_to_start_without_a_tablespace() {
   mkdir -p "$R"/{data/pg_tblspc,tablespace}
   echo 15 >"$R/data/PG_VERSION"
   ln -s "$R/tablespace" "$R/data/pg_tblspc/16384"
   OCF_RESKEY_pgdata=$R/data exits 1 'tablespace .* is empty' "$HERE/../examples/postgres/pg-rewind"
 }
 
-slow_test_postgres_that_has_lost_a_log_file_does_not_delay_the_promotion() {
+postgres_test_that_has_lost_a_log_file_does_not_delay_the_promotion() {
   local old damaged file
   export AWAIT_SECONDS=180
   load_example quorate

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Fencing and maintenance beside restores and lost files.
 
-test_restore_keeps_devices_and_maintenance() {
+fencing_test_restore_keeps_devices_and_maintenance() {
   start_cluster
   pdu old | q fence apply - --yes
   q backup "$R/backup"
@@ -16,7 +16,7 @@ test_restore_keeps_devices_and_maintenance() {
   not traced 'db stops'
 }
 
-test_restore_of_equal_definitions_restarts_nothing() {
+fencing_test_restore_of_equal_definitions_restarts_nothing() {
   local keys
   keys=$(printf "environment.%s = 'x', " {A..H})
   start_cluster
@@ -28,7 +28,7 @@ test_restore_of_equal_definitions_restarts_nothing() {
   not traced stops
 }
 
-test_runner_is_found_without_its_facts() {
+fencing_test_runner_is_found_without_its_facts() {
   start_cluster
   apply <<<"services.db = { $(daemon db), fencing = 'required', placement.preferred = ['n3'] }"
   q maintenance on --reason test
@@ -58,8 +58,8 @@ restarts_after_maintenance() {
   await traced '^n3 db starts,n3 db stops,n3 db ended,n. db starts$'
 }
 test_runner_is_found_without_the_data_folder() { restarts_after_maintenance rm -r n3; }
-test_runner_is_found_after_its_folder_was_moved() { restarts_after_maintenance mv n3/services old; }
-test_runner_is_found_without_its_record() { restarts_after_maintenance truncate -s 0 n3/services/db.0/unit.json; }
+fencing_test_runner_is_found_after_its_folder_was_moved() { restarts_after_maintenance mv n3/services old; }
+fencing_test_runner_is_found_without_its_record() { restarts_after_maintenance truncate -s 0 n3/services/db.0/unit.json; }
 
 test_deleted_folder_is_no_proof_for_the_watchdog() {
   start_cluster
@@ -85,7 +85,7 @@ test_reboot_with_damaged_files_is_a_proof() {
 
 cluster_uid() { q -o json quorum | jq -r '[.. | .cluster_uid? // empty][0]'; }
 
-test_forced_cluster_waits_for_all_missing_nodes_and_fences_none() {
+fencing_test_forced_cluster_waits_for_all_missing_nodes_and_fences_none() {
   start_cluster
   pdu a | q fence apply - --yes
   sentinel n3
@@ -105,7 +105,7 @@ test_forced_cluster_waits_for_all_missing_nodes_and_fences_none() {
   not test -s "$R/power-cuts"
 }
 
-test_new_cluster_waits_for_the_nodes_of_its_backup() {
+fencing_test_new_cluster_waits_for_the_nodes_of_its_backup() {
   start_cluster
   stuck_resource
   q backup "$R/backup"

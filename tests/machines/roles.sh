@@ -82,7 +82,7 @@ END
   KIND=stateful await has_roles n2 n1 n3
 }
 
-test_score_knows_the_role_and_pre_start_gives_its_own_reason() {
+roles_test_score_knows_the_role_and_pre_start_gives_its_own_reason() {
   install /dev/stdin "$R/ocf/resource.d/lab/Talkative" <<'END'
 #!/bin/sh
 [ "$1" != monitor ] || echo "${OCF_EXIT_REASON_PREFIX:-ocf-exit-reason:}a remark" >&2
@@ -101,7 +101,7 @@ END
   await says 'exited with 1: pre_start failed' q service why db
 }
 
-test_replica_restarts_after_a_late_promotion() {
+roles_test_replica_restarts_after_a_late_promotion() {
   start_cluster
   apply <<<"[services.db]
     command = ['sh', '-c', 'rm -f /run/hang; exec sleep infinity']
@@ -118,7 +118,7 @@ test_replica_restarts_after_a_late_promotion() {
   await promoted_on db .
 }
 
-test_role_fails_over_although_the_resource_agent_hangs() {
+roles_test_role_fails_over_although_the_resource_agent_hangs() {
   install /dev/stdin "$R/ocf/resource.d/lab/Hanging" <<'END'
 #!/bin/sh
 [ ! -e /run/hang ] || exec sleep 1000
@@ -135,7 +135,7 @@ END
   await stateful_is_primary n2
 }
 
-test_daemon_that_was_restarted_by_hand_ends_only_by_its_resource_agent() {
+roles_test_daemon_that_was_restarted_by_hand_ends_only_by_its_resource_agent() {
   install /dev/stdin "$R/ocf/resource.d/lab/Daemon" <<'END'
 #!/bin/sh
 [ ! -e /run/broken ] || exit 2
@@ -159,7 +159,7 @@ END
   await promoted_on db .
 }
 
-test_slow_demotion_missing_score_and_risky_definitions_are_explained() {
+roles_test_slow_demotion_missing_score_and_risky_definitions_are_explained() {
   start_cluster
   apply <<<"[services.db]
     $(daemon db)
@@ -197,6 +197,7 @@ test_slow_demotion_missing_score_and_risky_definitions_are_explained() {
 }
 
 test_slow_stops_of_a_role_and_its_replica_end_after_a_killed_agent() {
+  use_default_timeouts
   install /dev/stdin "$R/ocf/resource.d/lab/Slow" <<'END'
 #!/bin/sh
 case $1 in demote | stop) sleep 3 ;; esac
@@ -210,7 +211,7 @@ END
   not stateful_is_primary n1
 }
 
-test_drain_with_fencing_waits_for_a_replica_with_the_data() {
+roles_test_drain_with_fencing_waits_for_a_replica_with_the_data() {
   start_cluster
   echo 9 >"$R/n1.score" && echo 5 | tee "$R"/n{2,3}.score
   apply <<<"services.vip = { $(daemon vip), placement.with = 'db:promoted' }
@@ -227,7 +228,7 @@ test_drain_with_fencing_waits_for_a_replica_with_the_data() {
   REPLICAS=2 await promoted_on db n3
 }
 
-test_replica_is_promoted_although_the_disk_of_its_agent_stays_full() {
+roles_test_replica_is_promoted_although_the_disk_of_its_agent_stays_full() {
   local node
   mkdir -p "$R/n2/services" && mount -t tmpfs -o size=4m,mode=755 none "$R/n2/services"
   start_cluster
@@ -256,7 +257,7 @@ test_role_ends_although_its_files_are_removed() {
   await promoted_on db n2
 }
 
-test_two_primaries_become_one_only_by_their_scores() {
+roles_test_two_primaries_become_one_only_by_their_scores() {
   database() {
     echo "[services.db]
       $(daemon db)
@@ -276,7 +277,7 @@ test_two_primaries_become_one_only_by_their_scores() {
   await promoted_on db n2
 }
 
-test_missing_successor_is_reported_and_a_hanging_follow_ends() {
+roles_test_missing_successor_is_reported_and_a_hanging_follow_ends() {
   start_cluster
   echo 1 | tee "$R"/n{1,2,3}.score
   apply <<<"[services.db]
@@ -302,7 +303,7 @@ test_missing_successor_is_reported_and_a_hanging_follow_ends() {
   AT=n2 await says 'switchover db --force' q service why db
 }
 
-test_move_waits_for_its_own_replica_and_growth_is_reported() {
+roles_test_move_waits_for_its_own_replica_and_growth_is_reported() {
   local instance
   database() {
     echo "[services.db]
@@ -338,7 +339,7 @@ database_test_redis_changes_roles() {
 
 install_redis_role() { cp "$HERE/../examples/redis/redis-role" "$R"; }
 
-database_test_redis_agent_with_the_script_starts_unpromoted_and_keeps_the_time() {
+redis_test_agent_with_the_script_starts_unpromoted_and_keeps_the_time() {
   local node time definition="[services.db]
     ocf = { agent = 'heartbeat:redis', parameters.config = '/var/lib/redis/redis.conf' }
     placement.instances = 3
@@ -378,7 +379,7 @@ database_test_redis_agent_with_the_script_starts_unpromoted_and_keeps_the_time()
   await redis_has n1 2
 }
 
-database_test_redis_script_tells_two_databases_apart() {
+redis_test_script_tells_two_databases_apart() {
   local node
   install_redis_role
   own_folder /var/lib/redis redis
@@ -400,7 +401,7 @@ database_test_redis_script_tells_two_databases_apart() {
   on n1 test -e /var/lib/redis/b/quorate-6381.has-role
 }
 
-database_test_redis_agent_survives_a_rewrite_of_its_settings_and_leaves_a_primary_that_cannot_write() {
+redis_test_agent_survives_a_rewrite_of_its_settings_and_leaves_a_primary_that_cannot_write() {
   local node old
   install_redis_role
   own_folder /var/lib/redis redis
@@ -424,7 +425,7 @@ database_test_redis_agent_survives_a_rewrite_of_its_settings_and_leaves_a_primar
   await promoted_on db "n[^${old#n}]"
 }
 
-database_test_redis_keeps_replicated_writes_while_all_disks_are_full() {
+redis_test_keeps_replicated_writes_while_all_disks_are_full() {
   local node old
   install_redis_role
   own_folder /var/lib/redis redis
@@ -444,7 +445,7 @@ database_test_redis_keeps_replicated_writes_while_all_disks_are_full() {
   await says '^20000$' on "$(promoted_node)" redis-cli strlen key
 }
 
-database_test_redis_script_stamps_only_its_primary() {
+redis_test_script_stamps_only_its_primary() {
   local score
   role() { on n1 sh "$R/redis-role" "$1"; }
   install_redis_role
@@ -486,7 +487,7 @@ database_test_redis_script_stamps_only_its_primary() {
   not on n1 timeout 2 sh "$R/redis-role" health
 }
 
-database_test_redis_script_loads_existing_data_or_refuses_to_start() {
+redis_test_script_loads_existing_data_or_refuses_to_start() {
   local folder=$R/n1.disk/var/lib/redis
   role() { on n1 sh "$R/redis-role" "$@"; }
   install_redis_role
@@ -520,7 +521,7 @@ database_test_redis_script_loads_existing_data_or_refuses_to_start() {
   await says '^kept$' on n1 redis-cli get key
 }
 
-database_test_redis_script_ranks_a_primary_first_that_has_refused_its_stamps() {
+redis_test_script_ranks_a_primary_first_that_has_refused_its_stamps() {
   local score
   role() { on n1 sh "$R/redis-role" "$@"; }
   # shellcheck disable=SC2329 # await calls it
@@ -544,7 +545,7 @@ database_test_redis_script_ranks_a_primary_first_that_has_refused_its_stamps() {
   await has_stamp
 }
 
-database_test_redis_script_keeps_its_time_running_after_a_clock_was_set_back() {
+redis_test_script_keeps_its_time_running_after_a_clock_was_set_back() {
   local time=$((EPOCHSECONDS + 3600))
   role() { on n1 env QUORATE_HAS_ROLE=1 sh "$R/redis-role" "$@"; }
   # shellcheck disable=SC2329 # await calls it
@@ -561,7 +562,7 @@ database_test_redis_script_keeps_its_time_running_after_a_clock_was_set_back() {
   is_after $((time + 2))
 }
 
-database_test_redis_script_gives_no_score_without_its_time() {
+redis_test_script_gives_no_score_without_its_time() {
   role() { on n1 sh "$R/redis-role" "$@"; }
   install_redis_role
   own_folder /var/lib/redis redis
@@ -587,7 +588,7 @@ database_test_redis_script_gives_no_score_without_its_time() {
   says '^yes$' on n1 redis-cli config get appendonly
 }
 
-test_rollback_of_a_broken_definition_keeps_the_primary() {
+roles_test_rollback_of_a_broken_definition_keeps_the_primary() {
   local process
   # definition [KEY=VALUE...]
   definition() {
@@ -625,7 +626,7 @@ test_rollback_of_a_broken_definition_keeps_the_primary() {
   REPLICAS=1 await promoted_on db n3
 }
 
-test_renamed_service_is_not_promoted_beside_the_old_one() {
+roles_test_renamed_service_is_not_promoted_beside_the_old_one() {
   definition() {
     echo "[services.$1]
       command = ['sleep', 'infinity']
@@ -656,7 +657,7 @@ test_renamed_service_is_not_promoted_beside_the_old_one() {
   await q attribute delete quorate-primary-new
 }
 
-test_removed_service_keeps_the_records_of_its_data() {
+roles_test_removed_service_keeps_the_records_of_its_data() {
   local name
   name=$(printf 'a%.0s' {1..40})
   definition() {
@@ -681,7 +682,7 @@ test_removed_service_keeps_the_records_of_its_data() {
   await says "quorate-nodes-$name.* n2=[0-9a-f]{8}" q attribute list
 }
 
-test_broken_score_halts_at_the_first_replica() {
+roles_test_broken_score_halts_at_the_first_replica() {
   definition() {
     echo "[services.db]
       command = ['sleep', 'infinity']
@@ -700,7 +701,7 @@ test_broken_score_halts_at_the_first_replica() {
   q service rollback db --wait=90s
 }
 
-test_stalled_replica_and_the_drain_of_the_last_one_are_reported() {
+roles_test_stalled_replica_and_the_drain_of_the_last_one_are_reported() {
   start_cluster
   apply <<<"[services.db]
     command = ['sleep', 'infinity']
@@ -712,7 +713,7 @@ test_stalled_replica_and_the_drain_of_the_last_one_are_reported() {
   says 'db loses its last replica' q drain n2 --reason test
 }
 
-test_wait_for_lagging_replicas_is_explained() {
+roles_test_wait_for_lagging_replicas_is_explained() {
   definition() {
     echo "[services.db]
       command = ['sleep', 'infinity']
@@ -733,7 +734,7 @@ test_wait_for_lagging_replicas_is_explained() {
   await says 'quorate undrain n1' q service why db
 }
 
-test_failover_does_not_wait_for_the_notification_of_a_lost_primary() {
+roles_test_failover_does_not_wait_for_the_notification_of_a_lost_primary() {
   install /dev/stdin "$R/ocf/resource.d/lab/Waiting" <<'END'
 #!/bin/bash
 case $1,$OCF_RESKEY_CRM_meta_notify_type,$OCF_RESKEY_CRM_meta_notify_operation,$OCF_RESKEY_CRM_meta_notify_promote_uname in
@@ -751,7 +752,7 @@ END
   not on n1 pgrep -fx 'sleep 9999'
 }
 
-test_failover_that_waits_for_a_maintenance_is_explained() {
+roles_test_failover_that_waits_for_a_maintenance_is_explained() {
   start_cluster
   echo 1 | tee "$R"/n{1,2,3}.score
   apply <<<"[services.db]
@@ -768,7 +769,7 @@ test_failover_that_waits_for_a_maintenance_is_explained() {
   REPLICAS=2 await promoted_on db n2
 }
 
-test_loss_of_a_primary_in_maintenance_is_reported() {
+roles_test_loss_of_a_primary_in_maintenance_is_reported() {
   start_cluster
   apply <<<"[services.db]
     command = ['sleep', 'infinity']
@@ -779,7 +780,7 @@ test_loss_of_a_primary_in_maintenance_is_reported() {
   await says 'quorate service why db' q status
 }
 
-test_obstacles_to_a_switchover_are_explained() {
+roles_test_obstacles_to_a_switchover_are_explained() {
   start_cluster
   apply <<<"services.reader = { command = ['sleep', 'infinity'], placement.with = 'db' }
     services.vip = { command = ['sleep', 'infinity'], placement = { with = 'db:promoted', preferred = ['n1', 'n2'], only_preferred = true } }
@@ -806,7 +807,7 @@ test_obstacles_to_a_switchover_are_explained() {
   AT=n2 await says QUORUM_LOST q service switchover db --to n3
 }
 
-test_failing_replica_is_explained_and_the_last_primary_is_not_restarted() {
+roles_test_failing_replica_is_explained_and_the_last_primary_is_not_restarted() {
   database() {
     echo "[services.db]
       command = ['sh', '-c', 'if [ -e $R/\$QUORATE_NODE.broken ]; then echo no disk; exit 1; fi; while sleep .01; do echo fine $1; done']
@@ -829,7 +830,7 @@ test_failing_replica_is_explained_and_the_last_primary_is_not_restarted() {
   exits 5 'would have no primary' q service restart db --node n1
 }
 
-test_failover_tries_an_equal_replica_after_a_late_promotion() {
+roles_test_failover_tries_an_equal_replica_after_a_late_promotion() {
   start_cluster
   apply <<<"[services.db]
     command = ['sleep', '9999']
@@ -862,7 +863,7 @@ test_history_has_the_reason_of_a_failed_or_late_demotion() {
   await says 'n2.*it was killed, since its demotion did not end in time' q history
 }
 
-test_first_promotion_waits_for_a_copy_that_fails_or_is_absent() {
+roles_test_first_promotion_waits_for_a_copy_that_fails_or_is_absent() {
   database() {
     echo "[services.$1]
       command = ['sh', '-c', 'test ! -e $R/\$QUORATE_NODE.broken && exec sleep 9999']
@@ -884,7 +885,7 @@ test_first_promotion_waits_for_a_copy_that_fails_or_is_absent() {
   database other 'every_member = true' | says 'cannot compare the data on absent nodes: n2' q service apply - --dry-run
 }
 
-test_follower_that_fails_to_stop_and_a_lost_agent_are_named() {
+roles_test_follower_that_fails_to_stop_and_a_lost_agent_are_named() {
   start_cluster
   apply <<<"[services.db]
     command = ['sleep', '9999']
@@ -903,7 +904,7 @@ test_follower_that_fails_to_stop_and_a_lost_agent_are_named() {
   await grep 'no agent answers' "$R/wait"
 }
 
-test_upgrade_and_maintenance_notice_a_replica_that_is_out_of_sync() {
+roles_test_upgrade_and_maintenance_notice_a_replica_that_is_out_of_sync() {
   local first second last
   # The file NODE.slow has the time from which the score of a node grows a thousand times slower.
   cat >"$R/score" <<END
@@ -932,7 +933,7 @@ END
   wait $!
 }
 
-test_replica_that_has_missed_writes_waits_for_the_lost_primary() {
+roles_test_replica_that_has_missed_writes_waits_for_the_lost_primary() {
   echo 1 | tee "$R"/n{1,2}.data
   start_cluster
   apply <<<"[services.db]
@@ -960,7 +961,7 @@ test_replica_that_has_missed_writes_waits_for_the_lost_primary() {
   REPLICAS=1 await promoted_on db n1
 }
 
-test_agent_that_stops_hands_over_to_an_outdated_replica_only_if_it_catches_up() {
+roles_test_agent_that_stops_hands_over_to_an_outdated_replica_only_if_it_catches_up() {
   echo 2 >"$R/n2.data" && echo 1 >"$R/n1.data"
   start_cluster
   apply <<<"[services.db]
@@ -981,7 +982,7 @@ test_agent_that_stops_hands_over_to_an_outdated_replica_only_if_it_catches_up() 
   REPLICAS=1 await promoted_on db n1
 }
 
-test_replica_that_ends_during_a_demotion_is_out_of_sync_and_risky_changes_are_reported() {
+roles_test_replica_that_ends_during_a_demotion_is_out_of_sync_and_risky_changes_are_reported() {
   local service="[services.db]
     command = ['sleep', '9999']
     placement.instances = 3"
@@ -999,7 +1000,7 @@ test_replica_that_ends_during_a_demotion_is_out_of_sync_and_risky_changes_are_re
   await in_sync db n1 n2
 }
 
-test_promotion_that_waits_for_a_start_is_reported() {
+roles_test_promotion_that_waits_for_a_start_is_reported() {
   start_cluster
   on n3 touch /run/hang
   q service apply - --yes <<<"[services.db]
@@ -1054,7 +1055,7 @@ recovers_by_fencing() {
   AT=n2 await runs_on vip .
 }
 
-test_failed_stop_in_a_switchover_fences_the_primary_only_by_force() {
+roles_test_failed_stop_in_a_switchover_fences_the_primary_only_by_force() {
   fenced_address
   q service switchover db --to n2
   keeps_its_primary
@@ -1062,7 +1063,7 @@ test_failed_stop_in_a_switchover_fences_the_primary_only_by_force() {
   recovers_by_fencing
 }
 
-test_drain_goes_on_without_fencing_when_the_failed_stop_succeeds() {
+roles_test_drain_goes_on_without_fencing_when_the_failed_stop_succeeds() {
   fenced_address
   q drain n1 --reason test
   keeps_its_primary
@@ -1071,7 +1072,7 @@ test_drain_goes_on_without_fencing_when_the_failed_stop_succeeds() {
   not test -s "$R/power-cuts"
 }
 
-test_failed_stop_in_a_stop_of_the_database_spares_its_primary() {
+roles_test_failed_stop_in_a_stop_of_the_database_spares_its_primary() {
   fenced_address
   q service stop db
   keeps_its_primary
@@ -1080,7 +1081,7 @@ test_failed_stop_in_a_stop_of_the_database_spares_its_primary() {
   recovers_by_fencing
 }
 
-test_failed_demotion_in_a_switchover_fences_the_primary_only_by_force() {
+roles_test_failed_demotion_in_a_switchover_fences_the_primary_only_by_force() {
   start_cluster
   pdu a | q fence apply - --yes
   printf '%s\n' '#!/bin/sh' '[ ! -e /run/busy ] || case $1 in demote | stop) exit 1 ;; esac' \
@@ -1101,7 +1102,7 @@ test_failed_demotion_in_a_switchover_fences_the_primary_only_by_force() {
   AT=n2 await promoted_on db .
 }
 
-test_address_that_can_neither_start_nor_stop_gets_its_primary_fenced() {
+roles_test_address_that_can_neither_start_nor_stop_gets_its_primary_fenced() {
   fenced_address
   on n2 touch /run/broken /run/busy
   on n1 rm /run/busy
@@ -1110,13 +1111,13 @@ test_address_that_can_neither_start_nor_stop_gets_its_primary_fenced() {
   await runs_on vip .
 }
 
-test_failed_address_that_cannot_stop_gets_its_primary_fenced() {
+roles_test_failed_address_that_cannot_stop_gets_its_primary_fenced() {
   fenced_address
   on n1 rm /run/resource
   recovers_by_fencing
 }
 
-test_failed_move_of_another_service_fences_a_primary_only_after_its_switchover() {
+roles_test_failed_move_of_another_service_fences_a_primary_only_after_its_switchover() {
   start_cluster
   pdu a | q fence apply - --yes
   apply <<<"[services.db]
@@ -1138,7 +1139,7 @@ test_failed_move_of_another_service_fences_a_primary_only_after_its_switchover()
   AT=n2 await runs_on disk .
 }
 
-test_switchover_warns_of_a_rival_in_maintenance() {
+roles_test_switchover_warns_of_a_rival_in_maintenance() {
   start_cluster
   apply <<<"services.backup = { $(daemon backup), placement = { apart = ['db:promoted'], preferred = ['n2'] } }
     [services.db]
@@ -1152,7 +1153,7 @@ test_switchover_warns_of_a_rival_in_maintenance() {
   exits 0 'backup must run apart from the role, but stays on n2' q service switchover db --to n2 --dry-run
 }
 
-test_power_off_test_warns_of_the_last_replica() {
+roles_test_power_off_test_warns_of_the_last_replica() {
   start_cluster
   pdu a | q fence apply - --yes
   apply <<<"[services.db]
@@ -1162,7 +1163,7 @@ test_power_off_test_warns_of_the_last_replica() {
   says 'db loses its last replica' q fence test n2 --power-off </dev/null
 }
 
-test_manual_failover_names_the_confirmations_of_the_role_and_of_its_replica() {
+roles_test_manual_failover_names_the_confirmations_of_the_role_and_of_its_replica() {
   local path
   start_cluster
   apply <<<"[services.db]

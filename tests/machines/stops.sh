@@ -17,11 +17,14 @@ stops_in_order_after() {
   await runs_on web 'n[12]'
   await traced "$IN_ORDER.*n[12] fs starts"
 }
-test_stops_are_ordered_without_quorum() { stops_in_order_after cable n3 down; }
+test_stops_are_ordered_without_quorum() {
+  use_default_timeouts
+  stops_in_order_after cable n3 down
+}
 test_stops_are_ordered_beside_a_frozen_agent() { stops_in_order_after signal_agent n3 STOP; }
 test_stops_are_ordered_after_a_killed_agent() { stops_in_order_after signal_agent n3 KILL; }
 
-test_agents_that_end_together_give_services_their_time() {
+services_test_agents_that_end_together_give_services_their_time() {
   start_chain 100ms
   for order in 'n3 n1 n2' 'n1 n2 n3'; do
     : >"$R/trace"
@@ -57,7 +60,7 @@ END
   count_is 5 flushed
 }
 
-test_service_with_a_long_grace_outlasts_the_switch() {
+services_test_service_with_a_long_grace_outlasts_the_switch() {
   start_cluster
   apply <<<"services.db = { $(daemon db), grace = '2m', placement.preferred = ['n3'] }"
   ip link set switch down
@@ -67,7 +70,7 @@ test_service_with_a_long_grace_outlasts_the_switch() {
   await traced '^n3 db starts$'
 }
 
-test_group_stops_in_order_when_its_node_returns_within_its_grace() {
+services_test_group_stops_in_order_when_its_node_returns_within_its_grace() {
   start_cluster
   apply <<<"groups.g = ['fs', 'db']
     services.fs = { $(daemon fs), grace = '5m', placement.preferred = ['n3'] }
@@ -164,7 +167,7 @@ failed_stop_command_is_no_proof() {
 test_failed_stop_command_of_a_unit_is_no_proof() {
   failed_stop_command_is_no_proof volume <<<"services.volume = { systemd = 'volume.service', fencing = 'required', placement.preferred = ['n3'] }"
 }
-test_failed_stop_command_of_a_later_member_is_no_proof() {
+services_test_failed_stop_command_of_a_later_member_is_no_proof() {
   failed_stop_command_is_no_proof fs <<<"groups.g = ['fs', 'volume']
     services.fs = { command = ['sleep', '1d'], fencing = 'required', placement.preferred = ['n3'] }
     services.volume.systemd = 'volume.service'"
@@ -173,13 +176,13 @@ test_failed_stop_command_of_a_later_member_is_no_proof() {
 require_fencing_by_last_member() {
   apply <<<"services.last = { command = ['sleep', '1d'], fencing = 'required', placement.with = 'fs' }"
 }
-test_running_unit_learns_that_its_group_requires_fencing() {
+services_test_running_unit_learns_that_its_group_requires_fencing() {
   failed_stop_command_is_no_proof fs require_fencing_by_last_member <<<"groups.g = ['fs', 'volume']
     services.fs = { command = ['sleep', '1d'], placement.preferred = ['n3'] }
     services.volume.systemd = 'volume.service'"
 }
 
-test_unit_that_has_failed_before_its_probe_is_not_released() {
+services_test_unit_that_has_failed_before_its_probe_is_not_released() {
   for node in n1 n2 n3; do boot_with_systemd $node; done
   await has_members 3
   await on n2 systemctl start volume
@@ -193,7 +196,7 @@ test_unit_that_has_failed_before_its_probe_is_not_released() {
   await runs_on volume 'n[13]'
 }
 
-test_stop_command_that_is_killed_is_no_proof_and_a_cleanup_may_finish() {
+services_test_stop_command_that_is_killed_is_no_proof_and_a_cleanup_may_finish() {
   for node in n1 n2 n3; do
     mkdir "$R/$node.units"
     printf '%s\n' '[Service]' ExecStartPre=true 'ExecStart=sleep 1d' 'ExecStop=sleep 1d' >"$R/$node.units/hung.service"
@@ -221,7 +224,7 @@ test_lazy_unmount_is_no_stop() {
   await says 'm/0 fails to stop on n3.*LazyUnmount' q history
 }
 
-test_probe_of_a_unit_needs_the_bus() {
+services_test_probe_of_a_unit_needs_the_bus() {
   for node in n1 n2 n3; do boot_with_systemd $node; done
   await has_members 3
   await on n2 systemctl start volume
@@ -231,7 +234,7 @@ test_probe_of_a_unit_needs_the_bus() {
   says '^inactive' on n3 systemctl is-active volume
 }
 
-test_failed_stop_command_of_a_daemon_is_no_proof_unless_it_has_crashed() {
+services_test_failed_stop_command_of_a_daemon_is_no_proof_unless_it_has_crashed() {
   for node in n1 n2 n3; do boot_with_systemd $node; done
   await has_members 3
   exits 0 'kills its unit after 10 s' apply <<<"services.store = { systemd = 'store.service', fencing = 'required', placement.preferred = ['n3'] }"
@@ -260,7 +263,7 @@ test_parts_of_a_unit_end_before_it_starts_elsewhere() {
   await traced 'n3 data ended.*n[12] data starts'
 }
 
-test_connections_of_a_socket_end_after_a_reload() {
+services_test_connections_of_a_socket_end_after_a_reload() {
   for node in n1 n2 n3; do boot_with_systemd $node; done
   await has_members 3
   apply <<<"services.door = { systemd = 'door.socket', fencing = 'required', placement.preferred = ['n3'] }"
@@ -271,7 +274,7 @@ test_connections_of_a_socket_end_after_a_reload() {
   not on n3 pgrep -fx 'sleep 7007'
 }
 
-test_unit_that_has_started_in_part_is_not_released() {
+services_test_unit_that_has_started_in_part_is_not_released() {
   for node in n1 n2 n3; do boot_with_systemd $node; done
   await has_members 3
   q service apply - --yes <<<"services.steps = { systemd = 'steps.service', fencing = 'required', placement.preferred = ['n3', 'n2'] }"
@@ -295,7 +298,7 @@ test_mount_of_a_target_is_probed_and_monitored() {
   await says 'a part of store.target, is not mounted' q history
 }
 
-test_unit_without_its_file_is_not_released() {
+services_test_unit_without_its_file_is_not_released() {
   for node in n1 n2 n3; do boot_with_systemd $node; done
   await has_members 3
   apply <<<"services.volume = { systemd = 'volume.service', fencing = 'required', placement.preferred = ['n3'] }"

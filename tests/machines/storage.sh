@@ -166,7 +166,7 @@ test_file_system_stays_with_the_mount_namespace_of_a_container() {
   stays_until 'mounted on .* in the namespace of process' pkill -fx 'sleep 7007'
 }
 
-test_confirmation_does_not_overrule_the_kernel() {
+fencing_test_confirmation_does_not_overrule_the_kernel() {
   local file=$R/n3/services/fs.0/stopped
   start_file_system
   on n3 unshare -m sh -c 'touch /run/started; exec sleep 7007' &
@@ -209,7 +209,7 @@ test_file_system_stays_with_its_user_after_a_lazy_unmount() {
   await runs_on fs n
 }
 
-test_file_system_stays_with_a_bind_mount_of_its_unit() {
+fencing_test_file_system_stays_with_a_bind_mount_of_its_unit() {
   make_disk
   for node in n1 n2 n3; do boot_with_systemd $node; done
   await has_members 3
@@ -223,7 +223,7 @@ test_file_system_stays_with_a_bind_mount_of_its_unit() {
   stays_until 'mounted on /run/export' umount /run/export
 }
 
-test_file_system_stays_with_an_overlay_after_the_loss_of_its_link() {
+fencing_test_file_system_stays_with_an_overlay_after_the_loss_of_its_link() {
   make_disk
   ln -s "$loop" "$R/link"
   start_cluster
@@ -234,7 +234,7 @@ test_file_system_stays_with_an_overlay_after_the_loss_of_its_link() {
   stays_until 'used by the kernel' sh -c "ln -s $loop $R/link; umount /run/overlay"
 }
 
-test_file_system_that_binds_a_folder_moves() {
+fencing_test_file_system_that_binds_a_folder_moves() {
   start_file_system
   apply <<<"[services.bind]
     ocf = { agent = 'heartbeat:Filesystem', parameters = { device = '$R/ocf', directory = '/run/bind', fstype = 'none', options = 'bind' } }
@@ -264,7 +264,7 @@ test_two_links_to_a_disk_are_refused_by_a_node_without_them() {
     b = { $(loop=/run/b file_system /run/second), fencing = 'required' }"
 }
 
-test_label_and_path_of_a_disk_are_refused_without_udev() {
+fencing_test_label_and_path_of_a_disk_are_refused_without_udev() {
   make_disk
   e2label "$loop" "lab${R: -10}"
   start_cluster
@@ -273,7 +273,7 @@ test_label_and_path_of_a_disk_are_refused_without_udev() {
     b = { $(file_system /run/second), fencing = 'required' }"
 }
 
-test_probe_finds_the_disk_of_another_group() {
+fencing_test_probe_finds_the_disk_of_another_group() {
   make_disk
   start_cluster
   apply <<<"services.a = { $(file_system /run/first), fencing = 'required', $ON_N3 }"
@@ -284,7 +284,7 @@ test_probe_finds_the_disk_of_another_group() {
   await says 'its probe fails on n3: .* is mounted on /run/first' q service why b
 }
 
-test_file_system_with_two_mount_points_moves() {
+fencing_test_file_system_with_two_mount_points_moves() {
   start_file_system
   apply <<<"services.second = { $(file_system /run/second), placement.with = 'fs' }"
   q service move fs n1 --wait=60s
