@@ -6,7 +6,8 @@
 //! ```
 //!
 //! The same seed always gives the same run, frame by frame. [`run::random`] generates a cluster and a series of faults,
-//! and checks the invariants at every step. `quorate-sim --seed N --trace` shows the run.
+//! and checks the invariants at every step. `quorate-sim --seed N --trace` shows the run. A [`scenario`] plays
+//! one story of services and faults instead.
 
 pub mod check;
 mod config;
@@ -24,6 +25,7 @@ pub mod replacement;
 pub mod rng;
 mod roles;
 pub mod run;
+pub mod scenario;
 pub mod seat_moves;
 pub mod site;
 pub mod stale_disk;

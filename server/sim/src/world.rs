@@ -16,11 +16,13 @@ mod trace;
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BinaryHeap},
+    sync::Arc,
 };
 
 use quorate_core::{
     DurableState, Effect, Event, LogEvent, Publication, Timer,
-    types::{Address, ConnId, Duration},
+    recovery::RecoveryUpdate,
+    types::{Address, ConnId, Duration, service::Service},
     wire::{Frame, Request},
 };
 
@@ -43,9 +45,11 @@ pub use operators::Operators;
 use operators::ParticipantAction;
 pub use quorum_return::{RETURN_LIMIT, ReturnChecker};
 pub use recovery::expect_recovery;
+pub(crate) use runner::script::{Program, Script};
 pub use runner::{
     Process, Runners,
     roles::{ReplicaModel, RoleModel},
+    script::Flaw,
 };
 use trace::describe;
 
@@ -76,6 +80,8 @@ enum SimEvent {
     Client(usize, ClientEvent),
     /// A step of a service's process, or a check by its runner.
     Process { host: usize, number: u64, step: runner::ProcessStep },
+    /// The probe for the resource of a service ends, unless it hangs.
+    Probe { host: usize, start: u64, service: Arc<Service> },
     /// A step of a replica of the database.
     Role { host: usize, number: u64, step: runner::roles::RoleStep },
     /// The runner of a killed agent reports the end of an instance to the agent of any other host.
@@ -139,6 +145,8 @@ pub struct World {
     pub operators: Operators,
     /// The runners of services.
     pub runners: Runners,
+    /// The programs and resources, if a scenario controls them.
+    pub(crate) script: Option<Script>,
     /// The database with a promoted role.
     pub roles: RoleModel,
     /// The orders of seats, if the sites run their tickets in place of the runners.
@@ -186,6 +194,7 @@ impl World {
             access: AccessModel::default(),
             operators: Operators::new(seed),
             runners: Runners::new(seed, hosts),
+            script: None,
             roles: RoleModel::new(seed),
             ticket_orders: None,
             fencing: FencingModel::default(),
@@ -288,6 +297,7 @@ impl World {
             SimEvent::Consensus(step) => self.on_consensus_step(step),
             SimEvent::Client(client, input) => self.on_client_event(client, input),
             SimEvent::Process { host, number, step } => self.on_process_step(host, number, step),
+            SimEvent::Probe { host, start, service } => self.end_probe(host, start, service),
             SimEvent::Role { host, number, step } => self.on_role_step(host, number, step),
             SimEvent::ReportEnd { host, request, tries } => self.report_end(host, request, tries),
             SimEvent::Operator => self.step_operator(),
@@ -337,7 +347,12 @@ impl World {
             Effect::CoordinationReply { caller_id: ticket, reply, .. } => self.deliver_reply(ticket, reply),
             Effect::Process(order) => self.on_process_order(host, order),
             Effect::Call { id, call } => self.call_participant(host, id, &call),
-            Effect::DirectiveResult { outcome, .. } => self.log(|| format!("n{host} follows: {outcome:?}")),
+            Effect::DirectiveResult { outcome, .. } => {
+                self.log(|| format!("n{host} follows: {outcome:?}"));
+                if let Some(script) = &mut self.script {
+                    script.outcome = Some(outcome);
+                }
+            }
             Effect::Reply { .. } | Effect::Serve { .. } | Effect::Response { .. } => {}
             // Like the real agent: the node joins with a new identity.
             Effect::Outdated { newest } => {
@@ -415,6 +430,11 @@ impl World {
     fn publish(&mut self, host: usize, publication: Publication) {
         if !matches!(publication, Publication::NodeChanged { .. }) {
             self.log(|| format!("n{host} {}", describe(&publication)));
+        }
+        if let (Some(script), Publication::Recovery(RecoveryUpdate::Failure(kind, unit))) =
+            (&mut self.script, &publication)
+        {
+            script.failures.push((host, unit.slot.service.clone(), *kind));
         }
         self.check.on_publication(self.time, host, &self.hosts, &publication);
     }

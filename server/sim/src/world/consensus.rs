@@ -432,7 +432,7 @@ impl World {
     }
 
     /// The same for any change that an operator derives from the database. Returns the rules after it.
-    pub(super) fn commit_change(&mut self, change: impl FnOnce(&Database) -> Option<ChangeKind>) -> Option<Rules> {
+    pub(crate) fn commit_change(&mut self, change: impl FnOnce(&Database) -> Option<ChangeKind>) -> Option<Rules> {
         let leads = |host: &usize| self.is_leader(*host) && self.has_majority(*host);
         let host = (0..self.hosts.len()).find(leads)?;
         let wall = self.hosts[host].now(self.time).wall;

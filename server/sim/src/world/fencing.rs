@@ -86,14 +86,14 @@ impl FencingModel {
 }
 
 impl World {
-    /// Gives all hosts a fence agent, a watchdog, both or neither. Returns whether a leader has recorded that.
+    /// Gives all started hosts a fence agent, a watchdog, both or neither. Returns whether a leader has recorded that.
     pub fn install_fencing(&mut self, has_agent: bool, has_watchdog: bool) -> bool {
         let mut config = FenceConfig { delay: Duration::from_secs(1), ..FenceConfig::default() };
         for (name, is_watchdog) in
             [has_agent.then_some(("pdu", false)), has_watchdog.then_some(("watchdog", true))].into_iter().flatten()
         {
             let Ok(name) = DeviceName::new(name) else { return false };
-            let nodes = (0..self.hosts.len()).map(host::name).collect();
+            let nodes = self.hosts.iter().filter(|of| of.starts > 0).map(|of| host::name(of.number)).collect();
             let device = Device {
                 name: name.clone(),
                 revision: 1,
@@ -105,8 +105,9 @@ impl World {
             };
             config.devices.insert(name, Arc::new(device));
         }
-        self.fencing.is_active = true;
-        self.schedule(self.time, SimEvent::Fencing);
+        if !std::mem::replace(&mut self.fencing.is_active, true) {
+            self.schedule(self.time, SimEvent::Fencing);
+        }
         self.edit_catalog(vec![Edit::Fencing(Arc::new(config))])
     }
 
@@ -191,6 +192,7 @@ impl World {
             (Some(DeviceFault::IgnoresOff), FenceAction::Off) => FenceResult::Off,
             (_, FenceAction::Off) => {
                 self.fencing.power_offs += usize::from(self.fencing.off.insert(target));
+                self.note(target, || "is switched off".to_owned());
                 self.power_off(target);
                 FenceResult::Off
             }

@@ -15,6 +15,7 @@
 mod check;
 mod leftover;
 pub(super) mod roles;
+pub(super) mod script;
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -29,8 +30,9 @@ use quorate_core::{
     wire::Request,
 };
 
+use self::script::Flaw;
 use super::{SimEvent, World, trace::describe_order};
-use crate::{check::Launch, rng::Rng};
+use crate::{check::Launch, host::Time, rng::Rng};
 
 /// How long a process with an expired right may work after its machine woke up.
 const MAX_WAKE_DELAY: Duration = Duration::from_millis(50);
@@ -104,6 +106,10 @@ pub struct Process {
     level: u32,
     /// The request that frees its name when both it and its agent have ended.
     end_request: Option<Request>,
+    /// The time of the health check that its agent waits for.
+    health_due: Option<Time>,
+    /// Whether its runner has reported a failed stop.
+    has_failed_stop: bool,
 }
 
 /// An event of a process.
@@ -112,6 +118,8 @@ pub(super) enum ProcessStep {
     Ready,
     Unhealthy,
     Exit,
+    /// The runner checks the readiness or the health of a scenario's program.
+    Check,
     /// The runner checks whether its time has expired.
     CheckDeadline,
     /// The runner acts on it, after its machine woke up.
@@ -200,7 +208,20 @@ impl World {
             return orders.push((host, order));
         }
         match order {
-            ProcessOrder::Launch { slot, run, service, generation, level, token, epoch, promoted, .. } => {
+            ProcessOrder::Launch {
+                slot,
+                run,
+                service,
+                generation,
+                level,
+                token,
+                epoch,
+                requires_fencing,
+                promoted,
+            } => {
+                if requires_fencing {
+                    self.check_resource(host, &service);
+                }
                 self.prepare_replica(host, &service, &promoted);
                 let launch = Launch { host, slot: slot.clone(), service: service.clone(), token, epoch };
                 self.launch(launch, run, (generation, level));
@@ -243,10 +264,10 @@ impl World {
                 self.order_replica(host, &slot, run, Some(&notification))
             }
             ProcessOrder::Demote { slot, run } => self.order_replica(host, &slot, run, None),
+            ProcessOrder::Probe { service, is_retry, .. } => self.begin_probe(host, service, is_retry),
+            ProcessOrder::StopStray { slot, run, service, .. } => self.stop_stray(host, slot, run, service),
             ProcessOrder::Signal { .. }
             | ProcessOrder::CancelNotification { .. }
-            | ProcessOrder::Probe { .. }
-            | ProcessOrder::StopStray { .. }
             | ProcessOrder::RequireFencing { .. }
             | ProcessOrder::StopTimeout { .. }
             | ProcessOrder::Dependents { .. } => {}
@@ -283,16 +304,9 @@ impl World {
         self.runners.processes[host].iter().position(own)
     }
 
-    fn launch(&mut self, launch: Launch, run: u64, (generation, level): (u64, u32)) {
-        let Launch { host, slot, service, token, .. } = launch.clone();
-        if self.runners.processes[host].iter().any(|process| process.slot == slot) {
-            let message = format!("n{host} starts {slot} while its process of an earlier run is there");
-            return self.fail("process", message);
-        }
-        self.check_role_launch(&launch);
-        let ms = Duration::from_millis;
-        let behavior = self.runners.behavior(&service, host);
-        let limit = service.start_timeout;
+    /// Adds a process that is not ready, and returns its number.
+    fn add_process(&mut self, launch: Launch, run: u64, (generation, level): (u64, u32)) -> u64 {
+        let Launch { host, slot, service, token, .. } = launch;
         self.runners.next += 1;
         self.runners.launched += 1;
         let number = self.runners.next;
@@ -303,7 +317,7 @@ impl World {
             token,
             start,
             run,
-            slot: slot.clone(),
+            slot,
             disks: self.open_disks(host, &service),
             service,
             ready: false,
@@ -320,11 +334,28 @@ impl World {
             generation,
             level,
             end_request: ended,
+            health_due: None,
+            has_failed_stop: false,
         };
         self.runners.processes[host].push(process);
+        number
+    }
+
+    fn launch(&mut self, launch: Launch, run: u64, (generation, level): (u64, u32)) {
+        let Launch { host, slot, service, .. } = launch.clone();
+        if self.runners.processes[host].iter().any(|process| process.slot == slot) {
+            let message = format!("n{host} starts {slot} while its process of an earlier run is there");
+            return self.fail("process", message);
+        }
+        self.check_role_launch(&launch);
+        let ms = Duration::from_millis;
+        let behavior = self.runners.behavior(&service, host);
+        let limit = service.start_timeout;
+        let number = self.add_process(launch.clone(), run, (generation, level));
         let rng = &mut self.runners.rng;
         let ready_after = rng.duration(ms(5), ms(300)).min(limit / 2);
         let steps = match behavior {
+            _ if self.script.is_some() => self.start_program(host, &service),
             _ if slot.service.is_role() => self.promote(host),
             Behavior::Healthy => vec![(ready_after, ProcessStep::Ready)],
             Behavior::Slow => vec![(rng.duration(ms(100), limit + limit / 8), ProcessStep::Ready)],
@@ -353,6 +384,7 @@ impl World {
         self.check_stop(host, at, within);
         let rng = &mut self.runners.rng;
         let stop_time = match rng.below(10) {
+            _ if self.script.is_some() => self.stop_program(host, at),
             0..6 => rng.duration(Duration::ZERO, Duration::from_millis(80)),
             6..8 => rng.duration(Duration::ZERO, within.max(Duration::from_nanos(1))),
             // The process ignores the stop.
@@ -408,12 +440,16 @@ impl World {
             ProcessStep::Ready | ProcessStep::Unhealthy => {}
             ProcessStep::Exit if self.runners.faults_ended && !process.is_stopping && process.ready => {}
             ProcessStep::Exit => self.remove_process(host, at, "ended"),
+            ProcessStep::Check => self.check_program(host, at),
             ProcessStep::CheckDeadline => self.check_deadline(host, at),
             ProcessStep::EnforceExpiry => self.enforce_expiry(host, at),
             ProcessStep::Maintenance(start, keep)
                 if self.hosts[host].node.is_some() && self.hosts[host].starts == start =>
             {
                 process.in_maintenance = keep;
+                if !keep {
+                    self.resume_checks(host, at);
+                }
                 self.report_process(host, at, ProcessEventKind::KeepAcknowledged(keep));
             }
             // The agent ended before it sent the order.
@@ -469,9 +505,15 @@ impl World {
         }
     }
 
+    /// Whether the processes of a service cannot end on a host.
+    fn is_stuck(&self, host: usize, service: &Service) -> bool {
+        self.fencing.is_stuck(host, service) || self.has_flaw(host, service, Flaw::FailsToStop)
+    }
+
     fn remove_process(&mut self, host: usize, at: usize, reason: &str) {
-        let process = &mut self.runners.processes[host][at];
-        if self.fencing.is_stuck(host, &process.service) {
+        if self.is_stuck(host, &self.runners.processes[host][at].service) {
+            self.report_failed_stop(host, at);
+            let process = &mut self.runners.processes[host][at];
             let number = process.number;
             process.is_stopping = true;
             let later = self.time + Duration::from_millis(200);
@@ -484,6 +526,7 @@ impl World {
         let process = self.runners.processes[host].remove(at);
         self.runners.ended += 1;
         self.log(|| format!("n{host}: {} of run {} is gone: {reason}", process.slot, process.run));
+        self.end_program(host, &process.service, reason.starts_with("killed"));
         self.on_role_exit(host, &process, reason == "killed");
         let is_alone = self.hosts[host].node.is_none() || self.hosts[host].starts != process.start;
         if let Some(request) = process.end_request.filter(|_| is_alone) {
@@ -517,7 +560,11 @@ impl World {
     fn report_process(&mut self, host: usize, at: usize, kind: ProcessEventKind) {
         let process = &self.runners.processes[host][at];
         let (start, slot, run) = (process.start, process.slot.clone(), process.run);
-        if !matches!(kind, ProcessEventKind::Ready | ProcessEventKind::KeepAcknowledged(_)) && !process.stop_ordered {
+        let is_harmless = matches!(
+            kind,
+            ProcessEventKind::Ready | ProcessEventKind::KeepAcknowledged(_) | ProcessEventKind::HealthPending(_)
+        );
+        if !is_harmless && !process.stop_ordered {
             self.check.recovery.failed(host, &slot);
         }
         let event = Event::Process(ProcessEvent { slot, run, kind });

@@ -33,9 +33,12 @@ impl World {
     /// Checks that a process is stopped after its dependents, and with its full timeout (U7). The model has no stop
     /// order without an agent.
     pub(super) fn check_stop(&mut self, host: usize, at: usize, within: Duration) {
-        let is_checked = self.runners.is_scripted && !self.fencing.is_active && !self.roles.is_active();
+        let has_order = self.runners.is_scripted && !self.fencing.is_active && !self.roles.is_active();
         let all = &self.runners.processes[host];
         let Process { slot, service, .. } = &all[at];
+        // A failed stop ends the order on its host, and a task may end before its dependents.
+        let is_checked =
+            has_order || self.script.is_some() && !service.task && !all.iter().any(|of| of.has_failed_stop);
         let dependent = all.iter().find(|other| other.service.requires.contains(&slot.service));
         let disks = service.body.strip_prefix(DISK).filter(|_| within >= service.stop_timeout).unwrap_or_default();
         let is_user = |other: &Process| {

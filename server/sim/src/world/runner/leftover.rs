@@ -32,14 +32,17 @@ impl World {
     pub(in crate::world) fn kill_all(&mut self, host: usize) {
         self.runners.processes[host].clear();
         self.fencing.on_power_loss(host);
+        if let Some(script) = &mut self.script {
+            script.on_power_loss(host);
+        }
     }
 
     /// Kills the processes of an earlier agent before the next one starts. Spares those in maintenance and those of a
-    /// site, which the new agent adopts.
+    /// site, which the new agent adopts. In a scenario, the new agent waits for the end of the others.
     pub(in crate::world) fn kill_leftovers(&mut self, host: usize) {
-        let is_site = self.hosts[host].site.is_some();
+        let spares_all = self.hosts[host].site.is_some() || self.script.is_some();
         self.runners.processes[host]
-            .retain(|process| process.in_maintenance || is_site || self.fencing.is_stuck(host, &process.service));
+            .retain(|process| process.in_maintenance || spares_all || self.fencing.is_stuck(host, &process.service));
     }
 
     /// Reports the processes in maintenance, or those of its site, to a new agent.
@@ -54,7 +57,7 @@ impl World {
             }
             let (service, generation, level) = (process.service.clone(), process.generation, process.level);
             let (ready, in_maintenance) = (process.ready, process.in_maintenance);
-            let kind = if self.fencing.is_stuck(host, &service) && !in_maintenance {
+            let kind = if (self.script.is_some() || self.fencing.is_stuck(host, &service)) && !in_maintenance {
                 ProcessEventKind::Leftover { service, level }
             } else {
                 ProcessEventKind::Adopted { service, generation, level, ready, in_maintenance }

@@ -178,8 +178,18 @@ impl World {
     /// Lets the promoted replicas write, and the others copy.
     fn replicate(&mut self) {
         let writers = self.promoted_hosts();
+        // A scenario sets the positions itself.
+        if self.script.is_none() {
+            self.write_and_copy(&writers);
+        }
+        if !writers.is_empty() {
+            self.roles.replicas.iter_mut().for_each(|replica| replica.data_at_last_write = replica.data);
+        }
+    }
+
+    fn write_and_copy(&mut self, writers: &[usize]) {
         let end = self.roles.replicas.iter().map(|replica| replica.data).max().unwrap_or_default() + 1;
-        for host in &writers {
+        for host in writers {
             self.roles.replicas[*host].data = end;
         }
         let runs = |world: &Self, host: usize| world.replica_process(host).is_some_and(|of| world.is_working(host, of));
@@ -191,9 +201,6 @@ impl World {
             if is_open && runs(self, host) && runs(self, source) && !self.roles.fails(0.4) {
                 self.roles.replicas[host].data = data.max(self.roles.replicas[source].data);
             }
-        }
-        if !writers.is_empty() {
-            self.roles.replicas.iter_mut().for_each(|replica| replica.data_at_last_write = replica.data);
         }
     }
 
@@ -237,7 +244,8 @@ impl World {
         if process.slot.service.is_role() {
             self.roles.replicas[host].is_promoted = false;
             let replica = self.runners.processes[host].iter().position(|other| other.service.role().is_some());
-            if let Some(at) = replica.filter(|_| is_killed && self.roles.has_faults) {
+            let is_killed = is_killed && (self.roles.has_faults || self.script.is_some());
+            if let Some(at) = replica.filter(|_| is_killed) {
                 self.remove_process(host, at, "killed with its role");
             }
         }

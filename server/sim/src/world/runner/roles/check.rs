@@ -73,8 +73,10 @@ impl World {
         let has_replica = self.replica_process(host).is_some();
         let is_orderly = within >= role.service.stop_timeout && role.ready && !role.is_stopping && has_replica;
         let is_cluster_wide = self.roles.is_calm && self.roles.max_count == 1;
+        // A dependent that has neither started nor stopped does not hold the role.
         let depends = |other: usize, process: &Process| {
-            process.service.requires.contains(&role.slot.service)
+            (process.ready || !process.has_failed_stop)
+                && process.service.requires.contains(&role.slot.service)
                 && (is_cluster_wide || other == host && is_beside_role(&process.service))
         };
         let mut all = self.runners.processes.iter().enumerate();
