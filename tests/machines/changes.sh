@@ -44,18 +44,6 @@ services_test_rollback_skips_a_second_broken_version() {
   count_is 1 'v1 stops'
 }
 
-services_test_change_halts_when_only_a_dependent_fails_with_it() {
-  start_cluster
-  local two='placement.instances = 2'
-  apply <<<"groups.g = ['back', 'front']
-    services.back = { command = ['sh', '-c', 'rm -f /run/v2; exec sleep 1d'], $two }
-    services.front = { command = ['sh', '-c', 'sleep .3; test ! -e /run/v2 && exec sleep 1d'], readiness = { command = ['sleep', '2'], timeout = '20s' }, $two }"
-  exits 10 'has halted' apply <<<"services.back = { command = ['sh', '-c', 'touch /run/v2; exec sleep 1d'], $two }"
-  is '.service.ready == 1' service show front
-  q service rollback back
-  await is '.service.ready == 2' service show front
-}
-
 services_test_rollback_warns_when_it_ends_fencing() {
   start_cluster
   apply <<<"services.db = { $(daemon db) }"
@@ -68,17 +56,6 @@ services_test_rollback_warns_when_it_ends_a_group() {
   apply <<<"services = { fs = { $(daemon fs) }, db = { $(daemon db) } }"
   apply <<<"services.db = { $(daemon db), placement.with = 'fs' }"
   exits 0 'db leaves the group of fs' q service rollback db
-}
-
-services_test_group_returns_to_a_repaired_node() {
-  start_cluster
-  touch "$R/broken-db-n3"
-  q service apply - --yes <<<"groups.g = ['fs', 'db']
-    services = { fs = { $(daemon fs), placement.preferred = ['n3', 'n2'] }, db = { $(daemon db) } }"
-  await runs_on db n2
-  rm "$R/broken-db-n3"
-  q service move fs n3 --wait=60s
-  runs_on db n3
 }
 
 services_test_new_requirement_rolls_and_the_plan_foresees_a_halt() {
@@ -103,22 +80,6 @@ test_history_hides_a_secret_that_a_resource_agent_repeats() {
     start_timeout = '10m'
     readiness.command = ['sh', '-c', 'echo ocf-exit-reason:wrong \$(cat $R/password) >&2; exit 1']"
   await says 'wrong \*\*\*' q service why web
-}
-
-services_test_change_rolls_after_a_maintenance_in_which_agents_restarted() {
-  start_cluster
-  apply <<<"services.api = { $(daemon v1 1), placement.instances = 3 }"
-  q maintenance on --reason test
-  q service apply - --yes <<<"services.api = { $(daemon v2), placement.instances = 3 }"
-  for node in n2 n3; do
-    signal_agent $node TERM
-    await test -e "$R/$node.exit"
-    start_agent $node
-    await has_members 3
-  done
-  : >"$R/trace"
-  q maintenance off
-  await traced '^(n. v1 stops,n. v1 ended,n. v2 starts,?){3}$'
 }
 
 test_resource_runs_on_with_new_limits_for_its_monitor() {
@@ -157,18 +118,6 @@ services_test_longer_stop_timeout_reaches_running_instances() {
   await runs_on r n2
 }
 
-services_test_change_stays_halted_without_the_node_of_a_missing_secret() {
-  local web
-  web="$(daemon web), placement.every_member = true"
-  start_cluster
-  apply <<<"services.web = { $web }"
-  exits 10 'halted' apply <<<"services.web = { $web, secrets.A = '/run/missing' }"
-  says 'n2 .*not while its change is halted' q recovery what-if --drain n2
-  q drain n1 --reason test --wait=60s || true
-  await is '.recovery.rollouts[0] | .halted and .queued_nodes == ["n2", "n3"]' recovery
-  not traced 'n[23] web stops'
-}
-
 test_history_has_a_kill_after_the_stop_timeout() {
   start_cluster
   apply <<<"services.db = { $(daemon db 60), stop_timeout = '200ms' }"
@@ -184,13 +133,6 @@ services_test_history_has_a_kill_of_a_resource_without_quorum() {
   await not on n3 test -e /run/resource
   cable n3 up
   await says 'r/0 did not stop in time on n3, and was killed' q history
-}
-
-services_test_unknown_network_halts_a_change() {
-  start_cluster
-  apply <<<"services.web = { $(daemon web), placement.instances = 2 }"
-  exits 10 'halted' apply <<<"services.web = { $(daemon web), placement = { instances = 2, network = 'frnot' } }"
-  not traced 'web stops'
 }
 
 services_test_change_waits_for_the_first_report_of_health() {
@@ -221,18 +163,6 @@ services_test_member_cannot_run_apart_from_its_group() {
     services = { a = { $(daemon a), placement.apart = ['c'] }, b = { $(daemon b) }, c = { $(daemon c) } }"
 }
 
-services_test_change_waits_for_a_dependent_that_restarts() {
-  local group="groups.g = ['base', 'web']" base web
-  base="$(daemon base), placement = { instances = 2, preferred = ['n1', 'n2'] }"
-  web="$(daemon web 3), placement.instances = 2"
-  start_cluster
-  apply <<<"$group"$'\n'"services = { base = { $base }, web = { $web } }"
-  q service restart web
-  await traced 'n2 web stops'
-  q service restart base --wait=90s
-  traced 'n2 web stops,n2 web ended,n2 web starts,n1 web stops'
-}
-
 services_test_wait_fails_when_its_change_is_rolled_back() {
   start_cluster
   apply <<<"services.api = { $(daemon v1), placement.instances = 3 }"
@@ -255,17 +185,6 @@ services_test_stop_of_a_task_waits_for_its_dependent() {
   says 'prepare/0 .*does not run again' q recovery what-if --drain n1 --drain n2
   q service stop prepare --wait=60s
   traced 'db ended'
-}
-
-services_test_later_member_does_not_change_ahead_of_an_earlier_one() {
-  start_cluster
-  for version in 1 2; do
-    : >"$R/trace"
-    apply <<<"groups.g = ['fs', 'db']
-      services.fs = { $(daemon fs$version), placement.instances = 2, health = { command = ['true'], interval = '6s', timeout = '20s' } }
-      services.db = { $(daemon db$version), placement.instances = 2 }"
-  done
-  not traced 'db2 stops'
 }
 
 services_test_list_and_forecast_show_the_instance_that_a_halted_change_keeps() {

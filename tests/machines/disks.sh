@@ -18,39 +18,6 @@ fencing_test_watchdog_covers_earlier_members_of_a_group() {
   not is_on n3
 }
 
-# storage_waits_for_its_former_user COMMAND...: the command takes r out of its group.
-storage_waits_for_its_former_user() {
-  start_fenced_group
-  "$@"
-  await says 'r/0 fails to stop on n3' q history
-  signal_agent n3 KILL
-  await traced 'n3 vg ended'
-  has_not_moved
-  await says 'r may still' q service why vg
-  on n3 rm /run/busy
-  await runs_on vg 'n[12]'
-}
-fencing_test_storage_waits_for_a_removed_member() { storage_waits_for_its_former_user q service remove r --yes; }
-fencing_test_storage_waits_for_a_changed_member() {
-  echo "services.r = { $(disk y) }" >"$R/r.toml"
-  storage_waits_for_its_former_user q service apply "$R/r.toml" --yes
-}
-
-fencing_test_disk_of_a_changed_service_passes_on_only_with_a_proof() {
-  local fenced="fencing = 'required'"
-  start_cluster
-  apply <<<"services = { a = { $(disk x), $fenced, $ON_N3 }, b = { $(disk y), $fenced, placement.preferred = ['n2'] } }"
-  signal_all n3 STOP
-  await stage_is n3 blocked
-  exits 0 'b/0 .*starts only after a has ended on n3' q service apply - --yes <<<"services.a = { $(disk z), $fenced }
-    services.b = { $(disk x), $fenced, ocf.parameters.delay = '0' }"
-  for state in off on; do power n1 $state && power n2 $state; done
-  await says 'a may still use the same storage on n3' q service why b
-  not traced 'n[12] x starts'
-  q fence confirm n3 --yes
-  await traced 'n[12] x starts'
-}
-
 fencing_test_resource_keeps_its_definition_until_all_nodes_have_probed_it() {
   local change
   change="services.r = { $(disk y), fencing = 'required'"
@@ -98,18 +65,6 @@ fencing_test_maintenance_covers_a_whole_group_with_fencing() {
   on n1 touch /run/y
   q maintenance off --service lv
   await says 'a probe found service fs on n1' q history
-}
-
-fencing_test_storage_is_probed_after_the_wait_for_a_proof() {
-  start_cluster
-  stuck_resource "fencing = 'required'"
-  q drain n2 --reason test
-  power n3 off
-  await stage_is n3 blocked
-  on n2 touch /run/resource
-  q fence confirm n3 --yes
-  await runs_on r n1
-  not on n2 test -e /run/resource
 }
 
 fencing_test_failback_waits_while_storage_could_start_nowhere() {
@@ -163,14 +118,6 @@ fencing_test_manual_failover_waits_for_probes_in_a_cluster_with_a_device() {
   exits 0 'r/0 may run on n2' q maintenance off
 }
 
-fencing_test_new_group_starts_where_its_storage_is_found() {
-  start_cluster
-  on n1 touch /run/x
-  apply <<<"groups.g = ['vip', 'fs']
-    services = { vip = { $(daemon vip), $ON_N3 }, fs = { $(disk x), fencing = 'required' } }"
-  not traced 'n[23]'
-}
-
 fencing_test_storage_needs_no_proof_after_a_shutdown() {
   start_cluster
   apply <<<"services.db = { command = ['sh', '-c', 'trap : TERM; until [ -e /run/done ]; do sleep .1; done'], stop_timeout = '5m', fencing = 'required', $ON_N3 }"
@@ -190,19 +137,6 @@ start_database() {
   apply <<<"groups.g = ['fs', 'db']
     services.fs = { $(disk x), fencing = 'required', health.interval = '200ms', $ON_N3 }
     services.db.command = ['sh', '-c', 'trap : TERM; sleep 1d; trap \"\" TERM; sleep 2; echo db had \$(ls /run/x) >>$R/trace']"
-}
-
-fencing_test_storage_stays_with_a_node_that_reboots_in_its_maintenance() {
-  start_database
-  q maintenance on --node n3 --reason test
-  power n3 off
-  power n3 on
-  await says 'fs/0 can run nowhere: n3: in maintenance' q service why fs
-  exits 5 'in maintenance' q service move fs n1
-  sentinel n1
-  not traced 'n[12] x'
-  q maintenance off --node n3 --yes
-  await runs_on db n3
 }
 
 fencing_test_end_of_maintenance_asks_about_a_command_that_has_ended() {
@@ -228,19 +162,6 @@ fencing_test_status_reports_a_start_after_a_failure() {
   exits 11 'db/0 on n3 is starting' q status --check
 }
 
-fencing_test_short_maintenance_counts_for_a_node_that_cannot_answer() {
-  start_cluster
-  apply <<<"services.db = { $(daemon db), $ON_N3 }"
-  # n3 still receives, but its replies go to nobody.
-  for peer in 1 2; do ip -n n3 neighbour replace 10.0.0.$peer lladdr 02:00:00:00:00:00 dev eth0 nud permanent; done
-  q maintenance on --reason test &
-  await says test q -o json service list
-  q maintenance off
-  await has_members 2
-  # On a busy machine, n3 may be lost before the maintenance begins.
-  await eval "says 'absent since maintenance' q service why db || traced 'n3 db ended'"
-}
-
 fencing_test_refusals_and_forecasts_name_the_group() {
   start_database
   says 'db names fs, which this change removes .SERVICE' q service remove fs --dry-run
@@ -258,44 +179,6 @@ fencing_test_why_names_the_lost_node_of_stopped_storage() {
   not says 'service start' q service why fs
 }
 
-fencing_test_restart_at_the_end_of_maintenance_stops_later_members_first() {
-  start_database
-  q maintenance on --reason test
-  q service restart fs
-  q maintenance off
-  await traced '^n3 x starts,db had /run/x,n3 x starts'
-}
-
-fencing_test_probe_waits_for_the_ordered_stop_of_the_former_service() {
-  start_database
-  apply <<<"services.fs = { $(disk y), fencing = 'required' }
-    services.new = { $(disk x), fencing = 'required', placement = { preferred = ['n2'], only_preferred = true } }"
-  await traced 'db had /run/x,.*n2 x starts'
-}
-
-fencing_test_storage_waits_for_absent_nodes_however_its_maintenance_ends() {
-  start_database
-  q maintenance on --service db --reason test
-  on n3 rm /run/x
-  signal_agent n2 TERM
-  await has_members 2
-  stage_is n2 absent
-  q service remove db --yes
-  await says 'n2: lost' q service why fs
-  count_is 1 'x starts'
-}
-
-fencing_test_renamed_member_stays_below_a_failed_stop() {
-  start_fenced_group
-  q service apply - --yes --prune <<<"groups.g = ['new', 'r']
-    services = { new = { $(daemon vg), fencing = 'required' }, r = { ocf.agent = 'lab:Resource', stop_timeout = '2s' } }"
-  await says 'r/0 fails to stop on n3' q history
-  await says 'must stop on n3|removed service vg' q recovery --wait=3s
-  not traced 'vg stops'
-  on n3 rm /run/busy
-  await runs_on r n
-}
-
 fencing_test_probe_leaves_the_mount_point_of_another_service_alone() {
   local name
   start_cluster
@@ -306,50 +189,4 @@ fencing_test_probe_leaves_the_mount_point_of_another_service_alone() {
   done
   not says 'a probe found' q history
   says '^a$' on n2 findmnt -no SOURCE /run/data
-}
-
-fencing_test_new_agent_probes_storage_that_is_stopped() {
-  start_database
-  q service stop fs --wait=60s
-  signal_agent n2 KILL
-  await test -e "$R/n2.exit"
-  on n2 touch /run/x
-  start_agent n2
-  await not on n2 test -e /run/x
-}
-
-fencing_test_two_members_with_failed_stops_are_fenced_in_turn() {
-  local keys="fencing = 'required', fence_on_stop_failure = true"
-  start_cluster
-  apply <<<"services = { a = { $(disk x), $keys, $ON_N3 }, b = { $(disk y), $keys, placement.preferred = ['n2'] } }"
-  on n3 touch /run/busy.x
-  on n2 touch /run/busy.y
-  q service stop a b
-  await is '.recovery.failed_stops | length == 2' recovery
-  pdu a | q fence apply - --yes
-  await says n2,n3 paste -sd, "$R/power-cuts"
-}
-
-fencing_test_maintenance_on_a_shared_base_spares_only_its_own_node() {
-  start_cluster
-  pdu a | q fence apply - --yes
-  apply <<<"services.base = { command = ['sleep', '1d'], placement.every_member = true }
-    services.a = { $(disk x), fencing = 'required', placement = { with = 'base', preferred = ['n1'] } }
-    services.b = { $(disk y), fencing = 'required', placement = { with = 'base', preferred = ['n3'] } }"
-  q maintenance on --service a --reason test
-  cable n3 down
-  await runs_on b 'n[12]'
-}
-
-fencing_test_shutdown_stops_what_agents_have_yet_to_take_over() {
-  start_database
-  q maintenance on --reason test
-  for node in n1 n2 n3; do signal_agent $node KILL; done
-  await ls "$R"/n{1,2,3}.exit
-  for node in n1 n2 n3; do start_agent $node; done
-  await has_members 3
-  q maintenance off
-  q shutdown --yes
-  traced 'db had /run/x'
-  not on n3 test -e /run/x
 }

@@ -43,18 +43,6 @@ fencing_test_operator_confirms_and_duty_outlasts_a_power_failure() {
   await says 'n3: confirmed by an operator' q history
 }
 
-fencing_test_list_shows_no_earlier_proof_while_a_node_lacks_one() {
-  start_cluster
-  stuck_resource
-  power n3 off
-  power n3 on
-  await says '^n3 +member.*nothing is left' q fence list
-  await q service move r n3 --wait=60s
-  power n3 off
-  await stage_is n3 blocked
-  not says 'nothing is left' q fence list
-}
-
 fencing_test_manual_failover_outlasts_a_power_failure() {
   start_cluster
   sentinel n3
@@ -307,16 +295,6 @@ fencing_test_outlet_of_a_node_that_returns_is_switched_on_without_power_on() {
   await says 'asks a to switch it on' q history
 }
 
-fencing_test_fencing_after_a_failed_stop_goes_on_under_the_next_primary() {
-  start_cluster
-  pdu a | q fence apply - --yes
-  apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', fence_on_stop_failure = true, loss_timeout = '10m', stop_timeout = '2s', placement.preferred = ['n1'] }"
-  on n1 touch /run/busy
-  export AT=n2
-  q service move r n2
-  await runs_on r 'n[23]'
-}
-
 fencing_test_power_on_is_repeated_and_its_failure_fails_the_test() {
   start_cluster
   pdu a | q fence apply - --yes
@@ -349,18 +327,6 @@ fencing_test_power_off_test_with_swapped_plugs_restarts_one_node() {
   await has_members 3
   not says n2 cat "$R/power-cuts"
   exits 10 'gives no proof' q fence test n3
-}
-
-fencing_test_node_that_was_lost_in_maintenance_is_fenced_after_it() {
-  start_cluster
-  pdu a | q fence apply - --yes
-  stuck_resource
-  q maintenance on --service r --reason test
-  cable n3 down
-  await stage_is n3 blocked
-  q maintenance off --service r
-  await runs_on r 'n[12]'
-  says n3 cat "$R/power-cuts"
 }
 
 fencing_test_watchdog_resets_only_a_node_with_something_left() {
@@ -461,39 +427,11 @@ fencing_test_resource_that_may_run_on_a_lost_node_starts_under_no_name() {
   not traced 'n[12] resource'
 }
 
-fencing_test_later_member_inherits_fence_on_stop_failure() {
-  start_cluster
-  pdu a | q fence apply - --yes
-  apply <<<"services.fs = { $(daemon fs), fencing = 'required', fence_on_stop_failure = true, placement.preferred = ['n3'] }"
-  stuck_resource "placement.with = 'fs'"
-  # The node is fenced only under a later grant, when quorum lasts without it.
-  signal_agent n1 TERM
-  await test -e "$R/n1.exit"
-  AT=n2 await has_members 2
-  AT=n2 q service move fs n2
-  AT=n2 await says 'as soon as quorum lasts without it' q fence list
-  start_agent n1
-  await runs_on r 'n[12]'
-  says n3 cat "$R/power-cuts"
-}
-
 fencing_test_power_off_test_names_a_service_without_another_node() {
   start_cluster
   pdu a | q fence apply - --yes
   apply <<<"services.db = { $(daemon db), placement = { preferred = ['n3'], only_preferred = true } }"
   exits 0 'db/0 has no other node' q fence test n3 --power-off --yes
-}
-
-fencing_test_maintenance_of_a_service_without_fencing_spares_no_lost_node() {
-  start_cluster
-  pdu a | q fence apply - --yes
-  stuck_resource
-  apply <<<"services.web = { command = ['sleep', '1d'], placement.every_member = true }"
-  q maintenance on --service web --reason test
-  says 'after n3 is fenced' q fence plan n3
-  not says 'is not fenced' q fence plan n3
-  cable n3 down
-  await runs_on r 'n[12]'
 }
 
 fencing_test_maintenance_cancels_a_power_off_test() {

@@ -10,18 +10,6 @@ start_stuck_group() {
   on n3 touch /run/busy
 }
 
-waits_for_the_retry_after() {
-  start_stuck_group
-  "$@"
-  await says 'r/0 fails to stop on n3' q history
-  await says 'r/0' q fence list
-  not traced 'fs stops'
-  on n3 rm /run/busy
-  await traced 'n3 fs ended'
-}
-services_test_removed_group_waits_for_a_failed_stop() { waits_for_the_retry_after q service remove fs r --yes; }
-services_test_leaving_group_waits_for_a_failed_stop() { waits_for_the_retry_after signal_agent n3 TERM; }
-
 services_test_group_stays_after_the_removal_of_the_member_that_fails_to_stop() {
   start_stuck_group
   q service move fs n1
@@ -32,39 +20,6 @@ services_test_group_stays_after_the_removal_of_the_member_that_fails_to_stop() {
   not traced 'fs stops'
   on n3 rm /run/busy
   await runs_on fs n1
-}
-
-services_test_maintenance_covers_the_earlier_members_of_a_group() {
-  start_stuck_group
-  sentinel n3
-  q maintenance on --service r --reason test
-  signal_agent n3 KILL
-  has_not_moved
-  not traced 'fs stops'
-}
-
-services_test_node_in_maintenance_probes_a_new_resource() {
-  start_cluster
-  on n3 touch /run/resource
-  q maintenance on --node n3 --reason test
-  q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', placement.preferred = ['n1'] }"
-  await says 'a probe found it.*maintenance off' q service why r
-  q maintenance off --node n3
-  await runs_on r n3
-  not traced 'n[12] resource'
-}
-
-services_test_new_resource_waits_for_the_probe_of_a_lost_voter() {
-  start_cluster
-  on n3 touch /run/resource /run/slow
-  q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required' }"
-  cable n3 down
-  await has_members 2
-  await says 'n3: lost' q service why r
-  on n3 rm /run/slow
-  cable n3 up
-  await runs_on r n3
-  not traced 'n[12] resource'
 }
 
 services_test_probe_of_a_member_follows_the_fencing_of_its_group() {
@@ -95,27 +50,6 @@ services_test_change_of_a_resource_warns_about_an_absent_voter() {
   exits 0 'cannot be probed: n2' q service apply - --dry-run <<<"services.r = { ocf = { agent = 'lab:Resource', parameters.delay = '1' }, fencing = 'required' }"
 }
 
-services_test_start_of_a_group_probes_its_later_members_again() {
-  start_stuck_group
-  on n3 rm /run/busy
-  q service stop fs --wait=60s
-  await not on n3 test -e /run/resource
-  on n2 touch /run/resource
-  q service start fs
-  await traced 'starts.*n. resource starts.*n. resource starts'
-  not eval 'on n2 test -e /run/resource && on n3 test -e /run/resource'
-}
-
-services_test_witness_stops_a_resource_before_it_starts_elsewhere() {
-  for node in n1 n2; do power $node on; done
-  boot n3
-  TIMING="$TIMING --vote=witness" start_agent n3
-  await has_members 3
-  on n3 touch /run/resource
-  apply <<<"services.r.ocf.agent = 'lab:Resource'"
-  not on n3 test -e /run/resource
-}
-
 services_test_storage_waits_for_a_voter_that_is_absent_when_maintenance_ends() {
   start_cluster
   apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', health.interval = '200ms', placement.preferred = ['n3'] }"
@@ -130,32 +64,6 @@ services_test_storage_waits_for_a_voter_that_is_absent_when_maintenance_ends() {
   start_agent n2
   await runs_on r n
   not eval 'on n2 test -e /run/resource && on n3 test -e /run/resource'
-}
-
-services_test_follower_of_storage_stops_first_without_requires() {
-  start_cluster
-  local fs
-  fs="$(daemon fs), fencing = 'required', placement.preferred = ['n3']"
-  apply <<<"services.fs = { $fs, health = { command = ['test', '!', '-e', '/run/unwell'], interval = '100ms', failures = 1 } }
-    services.db = { $(daemon db 1), placement.with = 'fs' }"
-  says 'db/0 .*restarts' q service apply - --dry-run <<<"services.fs = { $fs, environment.A = 'b' }"
-  q service restart fs --wait=60s
-  traced 'n3 db ended,n3 fs stops'
-  await runs_on db n3
-  : >"$R/trace"
-  on n3 touch /run/unwell
-  await traced 'fs stops'
-  traced '^(n3 db starts,)?n3 db stops,n3 db ended,n3 fs stops'
-}
-
-services_test_storage_that_restarts_in_a_transition_waits_for_its_users() {
-  start_cluster
-  apply <<<"groups.g = ['fs', 'db']
-    services.fs = { $(daemon fs), fencing = 'required', in_transition = 'restart', placement.preferred = ['n3'] }
-    services.db = { $(daemon db 1) }"
-  signal_agent n2 TERM
-  await traced 'fs stops.*db starts'
-  traced 'db starts,n3 db stops,n3 db ended,n3 fs stops'
 }
 
 # plan KEYS KEYS: shows the plan for two services with one device.
@@ -211,17 +119,6 @@ services_test_agent_leaves_once_only_a_failed_stop_is_left() {
   not traced 'n[12] '
 }
 
-services_test_new_name_waits_for_the_failed_stop_of_the_old_one() {
-  start_cluster
-  stuck_resource
-  q service remove r --yes
-  await says 'r/0 fails to stop on n3' q history
-  q service apply - --yes <<<"services.new.ocf.agent = 'lab:Resource'"
-  await says 'the removed service r may still run' q service why new
-  on n3 rm /run/busy
-  await runs_on new n
-}
-
 services_test_resource_that_could_start_nowhere_is_not_moved_or_restarted() {
   start_cluster
   apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', placement.preferred = ['n3'] }"
@@ -257,37 +154,6 @@ services_test_plan_names_the_members_that_stay_down_and_rollback_is_refused() {
   not says 'db/0.*nowhere' q service apply "$R/plan.toml" --dry-run
   exits 5 'r would run nowhere after the rollback' q service rollback db
   runs_on web n
-}
-
-services_test_resource_that_was_moved_by_hand_is_not_restarted_in_place() {
-  start_cluster
-  # The records of these services delay the one that lets r leave its node.
-  { for name in a{1..15}; do echo "services.$name.command = ['sleep', '1d']"; done
-    echo "services.r = { ocf.agent = 'lab:Resource', fencing = 'required', placement.preferred = ['n3'] }"; } | apply
-  q maintenance on --reason test
-  on n3 rm /run/resource
-  on n2 touch /run/resource
-  on n2 ln -s "$R/stops" /run/stop.log
-  q maintenance off
-  await runs_on r n2
-  not test -e "$R/stops"
-}
-
-services_test_resource_that_was_moved_by_hand_waits_for_the_check_on_its_former_node() {
-  start_cluster
-  apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', monitor_timeout = '2m', placement.preferred = ['n3'] }"
-  q maintenance on --reason test
-  on n3 mv /run/resource /run/slow
-  on n2 touch /run/resource
-  on n2 ln -s "$R/stops" /run/stop.log
-  q maintenance off
-  await is 'any(.instances[]; .node_name == "n2")' service show r
-  # The primary has acted on the result of the probe when it has started another service there.
-  q service apply - --yes <<<"services.later = { $(daemon later), placement.preferred = ['n2'] }"
-  await runs_on later n2
-  on n3 rm /run/slow
-  await runs_on r n2
-  not test -e "$R/stops"
 }
 
 services_test_start_fails_while_a_later_member_lacks_a_proof() {
@@ -382,29 +248,6 @@ services_test_plan_warns_of_a_member_without_its_list_and_not_of_a_check_level()
   apply <<<"services.fs = { $(daemon fs), fencing = 'required', $ON_N3 }"
   says 'r leaves the group of fs' q service apply - --dry-run <<<"services.r.ocf.agent = 'lab:Resource'"
   not says 'no parameter' q service apply - --dry-run <<<"services.d.ocf = { agent = 'heartbeat:Dummy', parameters.OCF_CHECK_LEVEL = '10' }"
-}
-
-services_test_forecast_names_a_missing_program() {
-  start_cluster
-  on n1 touch /run/uninstalled
-  apply <<<"services.r = { ocf.agent = 'lab:Resource', placement.preferred = ['n3', 'n1'] }"
-  says 'its probe misses a program on n1' q recovery what-if --drain n3
-  on n1 rm /run/uninstalled
-  await not says 'misses a program' q recovery what-if --drain n3
-}
-
-services_test_start_after_a_wait_finds_the_copy_on_a_node_in_maintenance() {
-  start_cluster
-  q maintenance on --node n2 --reason test
-  q service apply - --yes <<<"groups.g = ['san', 'r']
-    services.san = { $(daemon san), readiness.command = ['test', '-e', '/run/san'], start_timeout = '5m', $ON_N3 }
-    services.r = { ocf.agent = 'lab:Resource', fencing = 'required' }"
-  await traced 'san starts'
-  on n2 touch /run/resource
-  await is 'any(.recovery.instances[]; .service == "r" and .node_name == "n2")' recovery
-  on n3 touch /run/san
-  await says 'must stop on n2|maintenance' q service why r
-  not traced 'resource starts'
 }
 
 services_test_shutdown_passes_an_empty_node_in_maintenance() {

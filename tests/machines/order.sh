@@ -1,62 +1,6 @@
 # shellcheck shell=bash
 # The order of starts and stops in moves, and resources that operators handle themselves (R1, U6, U7).
 
-services_test_moves_and_fencing_keep_the_order_of_starts() {
-  start_cluster
-  stuck_resource "fencing = 'required', ocf.parameters.delay = '2'"
-  apply <<<"services.with = { $(daemon with), placement.with = 'r' }
-    services.after = { $(daemon after), after = ['r'], placement.preferred = ['n3'] }"
-  sentinel n3
-  says 'after/0 .*only after r has its proof' q recovery what-if --fail n3
-  power n3 off
-  has_not_moved
-  : >"$R/trace"
-  q fence confirm n3 --yes
-  await traced '^n. resource starts(,n. (with|after) starts){2}$'
-  power n3 on
-  await has_members 3
-  q service move r n3 --wait=60s
-  await traced 'n3 resource starts,n3 with starts'
-}
-
-services_test_move_outlasts_the_loss_of_another_node() {
-  start_stuck_group
-  q service move fs n1
-  await says 'r/0 fails to stop on n3' q history
-  signal_agent n2 KILL
-  await has_members 2
-  on n3 rm /run/busy
-  await runs_on r n1
-}
-
-services_test_dependent_runs_on_while_an_instance_of_its_requirement_arrives() {
-  start_cluster
-  apply <<<"services.api = { $(daemon api), placement = { instances = 2, preferred = ['n3', 'n2'] } }
-    services.app = { $(daemon app), requires = ['api'], placement.preferred = ['n1'] }"
-  q drain n2 --reason test --wait=60s
-  await traced 'n1 api starts'
-  not traced 'app stops'
-}
-
-services_test_service_with_a_level_stops_before_lower_levels() {
-  start_cluster
-  apply <<<"services.store = { $(daemon store), placement.preferred = ['n2'] }
-    services.app = { $(daemon app 2), level = 5, placement.preferred = ['n3'] }"
-  q shutdown --yes
-  traced 'app ended,n2 store stops'
-}
-
-services_test_service_waits_for_the_end_of_one_that_runs_apart() {
-  start_cluster
-  apply <<<"services.a = { $(daemon a 3), placement.preferred = ['n3'] }
-    services.b = { $(daemon b), placement = { apart = ['a'], preferred = ['n2'] } }"
-  q service move a n1
-  q service move b n3 --wait=60s
-  await traced 'n3 a ended.*n3 b starts'
-  q maintenance on --service a --reason test
-  exits 5 'in maintenance' q service move a n2
-}
-
 services_test_failed_member_stays_below_a_failed_stop_until_the_operator_confirms() {
   start_cluster
   apply <<<"services.vg = { $(daemon vg), placement.preferred = ['n3'], health = { command = ['test', '!', '-e', '/run/ill'], interval = '300ms', timeout = '20s' } }"
@@ -72,23 +16,6 @@ services_test_failed_member_stays_below_a_failed_stop_until_the_operator_confirm
   touch "$R/n3/services/r.0/stopped"
   await traced 'n3 vg ended.*resource starts'
   await says 'r/0 counts as ended on n3' q history
-}
-
-services_test_end_of_maintenance_probes_all_nodes() {
-  start_cluster
-  stuck_resource
-  q maintenance on --node n3 --reason test
-  on n3 rm /run/resource /run/busy
-  on n2 touch /run/resource
-  q maintenance off --node n3
-  await traced 'starts,n. resource starts'
-  not eval 'on n2 test -e /run/resource && on n3 test -e /run/resource'
-  q service stop r --wait=60s
-  q maintenance on --reason test
-  on n2 touch /run/resource
-  q maintenance off
-  await not on n2 test -e /run/resource
-  await says 'a probe found service r on n2' q history
 }
 
 services_test_node_without_the_secret_probes_and_is_not_fenced_for_it() {
@@ -107,84 +34,6 @@ services_test_node_without_the_secret_probes_and_is_not_fenced_for_it() {
   on n2 cp "$R/password" /run
   await runs_on r n
   not test -s "$R/power-cuts"
-}
-
-services_test_node_that_has_left_in_maintenance_is_not_fenced_after_it() {
-  start_cluster
-  pdu a | q fence apply - --yes
-  stuck_resource
-  q maintenance on --reason test
-  signal_agent n3 TERM
-  await has_members 2
-  q maintenance off
-  await says 'it has left during maintenance' q fence list
-  await test -e "$R/n3.exit"
-  start_agent n3
-  await runs_on r n3
-  await traced '^n3 resource starts$'
-}
-
-services_test_failed_stop_of_a_removed_service_fences() {
-  start_cluster
-  pdu a | q fence apply - --yes
-  stuck_resource "fencing = 'required', fence_on_stop_failure = true"
-  q service remove r --yes
-  await says 'n3: switched off by a' q history
-}
-
-services_test_shutdown_gives_up_a_failed_stop() {
-  start_stuck_group
-  q shutdown --yes &
-  await traced 'n3 fs ended'
-}
-
-start_fenced_group() {
-  start_cluster
-  apply <<<"services.vg = { $(daemon vg), fencing = 'required', placement.preferred = ['n3'] }"
-  stuck_resource "requires = ['vg'], placement.with = 'vg'"
-  sentinel n3
-}
-
-services_test_group_starts_elsewhere_only_after_its_last_member_has_ended() {
-  start_fenced_group
-  signal_agent n3 KILL
-  await traced 'n3 vg ended'
-  has_not_moved
-  on n3 rm /run/busy
-  await runs_on r 'n[12]'
-}
-
-services_test_storage_stays_below_a_failed_stop_until_its_node_is_fenced() {
-  start_cluster
-  pdu a | q fence apply - --yes
-  apply <<<"services.base = { $(daemon base), placement.preferred = ['n3'] }
-    services.vg = { $(daemon vg), fencing = 'required', requires = ['base'], placement.preferred = ['n3'] }"
-  stuck_resource "requires = ['vg'], placement.with = 'vg', fencing = 'required', fence_on_stop_failure = true"
-  q service move vg n1
-  await traced 'n[12] resource starts'
-  says n3 cat "$R/power-cuts"
-  not traced 'n3 vg stops'
-}
-
-services_test_earlier_member_waits_for_the_proof_of_a_later_one() {
-  start_cluster
-  apply <<<"services.vg = { $(daemon vg), placement.preferred = ['n3'] }"
-  stuck_resource "requires = ['vg'], placement.with = 'vg', fencing = 'required'"
-  sentinel n3
-  says 'vg/0 .*only after an operator' q recovery what-if --fail n3
-  cable n3 down
-  has_not_moved
-  q fence confirm n3 --yes
-  await runs_on r 'n[12]'
-}
-
-services_test_storage_stays_below_a_removed_service_that_fails_to_stop() {
-  start_fenced_group
-  q service remove r --yes
-  await says 'r/0 fails to stop on n3' q history
-  q drain n3 --reason test
-  has_not_moved
-  not traced 'vg stops'
 }
 
 # waits_for_the_loss_of_a_prober FILE...: n2 has these files when maintenance ends, and is cut off then.
@@ -213,19 +62,6 @@ waits_for_the_loss_of_a_prober() {
 services_test_second_copy_outlasts_the_loss_of_its_node() { waits_for_the_loss_of_a_prober /run/resource /run/busy; }
 services_test_unfinished_probe_outlasts_the_loss_of_its_node() { waits_for_the_loss_of_a_prober /run/slow; }
 
-services_test_agent_leaves_a_resource_that_it_has_found_in_maintenance() {
-  start_cluster
-  on n3 touch /run/resource
-  q maintenance on --node n3 --reason test
-  q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required' }"
-  await says 'a probe found it' q service why r
-  q maintenance on --reason test
-  signal_agent n3 TERM
-  await test -e "$R/n3.exit"
-  await stage_is n3 blocked
-  on n3 test -e /run/resource
-}
-
 test_probe_checks_a_stop_after_a_failed_start() {
   start_cluster
   on n3 touch /run/misconfigured
@@ -253,31 +89,6 @@ test_storage_is_not_ready_after_its_runner_was_killed() {
   on n3 pkill -KILL -o quorate-runner
   await traced 'n3 db ended'
   on n3 test -e /run/resource
-}
-
-services_test_single_instance_waits_for_those_of_every_member() {
-  start_cluster
-  apply <<<"services.r = { ocf.agent = 'lab:Resource', placement.every_member = true }"
-  on n3 touch /run/busy
-  : >"$R/trace"
-  q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', probe = false, placement.preferred = ['n1'] }"
-  await says 'must stop on n3 first' q service why r
-  await says 'r/0 fails to stop on n3' q history
-  not traced resource
-  on n3 rm /run/busy
-  await runs_on r n
-}
-
-services_test_change_during_a_probe_is_probed_too() {
-  start_cluster
-  apply <<<"services.r = { ocf.agent = 'lab:Resource', placement.preferred = ['n1'] }"
-  on n3 touch /run/slow
-  for delay in 0.1 0.2; do
-    q service apply - --yes <<<"services.r = { ocf = { agent = 'lab:Resource', parameters.delay = '$delay' }, placement.preferred = ['n1'] }"
-    await says 'n3 has not probed it yet' q service why r
-  done
-  on n3 rm /run/slow
-  await runs_on r n1
 }
 
 test_stopped_runner_is_resumed() {

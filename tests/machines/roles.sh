@@ -830,23 +830,6 @@ roles_test_failing_replica_is_explained_and_the_last_primary_is_not_restarted() 
   exits 5 'would have no primary' q service restart db --node n1
 }
 
-roles_test_failover_tries_an_equal_replica_after_a_late_promotion() {
-  start_cluster
-  apply <<<"[services.db]
-    command = ['sleep', '9999']
-    placement.instances = 3
-    [services.db.promoted]
-    promote = ['sh', '-c', 'test \$QUORATE_NODE != n2 || sleep 9999']
-    demote = ['true']
-    score = ['echo', '1']
-    promote_timeout = '3s'
-    preferred = ['n1', 'n2']
-    min_ready = 2"
-  await in_sync db n1 n2 n3
-  lose n1
-  AT=n3 REPLICAS=2 await promoted_on db n3
-}
-
 test_history_has_the_reason_of_a_failed_or_late_demotion() {
   start_cluster
   echo 'echo ocf-exit-reason:table is locked >&2; exit 1' >"$R/demote"
@@ -961,27 +944,6 @@ roles_test_replica_that_has_missed_writes_waits_for_the_lost_primary() {
   REPLICAS=1 await promoted_on db n1
 }
 
-roles_test_agent_that_stops_hands_over_to_an_outdated_replica_only_if_it_catches_up() {
-  echo 2 >"$R/n2.data" && echo 1 >"$R/n1.data"
-  start_cluster
-  apply <<<"[services.db]
-    command = ['sleep', '9999']
-    placement = { instances = 2, preferred = ['n1', 'n2'] }
-    promoted.promote = ['true']
-    promoted.demote = ['sh', '-c', '[ ! -e $R/replicates ] || cp $R/n2.data $R/n1.data']
-    promoted.score = ['sh', '-c', 'cat $R/\$QUORATE_NODE.data']"
-  await in_sync db n2
-  signal_agent n2 TERM
-  await test -e "$R/n2.exit"
-  await says 'may lack data of the one on n2' q service why db
-
-  start_agent n2
-  REPLICAS=2 await promoted_on db n2
-  touch "$R/replicates"
-  signal_agent n2 TERM
-  REPLICAS=1 await promoted_on db n1
-}
-
 roles_test_replica_that_ends_during_a_demotion_is_out_of_sync_and_risky_changes_are_reported() {
   local service="[services.db]
     command = ['sleep', '9999']
@@ -1021,66 +983,6 @@ roles_test_promotion_that_waits_for_a_start_is_reported() {
   await promoted_on db .
 }
 
-# fenced_address: promotes db on n1, beside an address with fence_on_stop_failure that cannot stop there.
-fenced_address() {
-  start_cluster
-  pdu a | q fence apply - --yes
-  apply <<<"[services.db]
-    $(daemon db)
-    placement.instances = 3
-    promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'], preferred = ['n1'] }
-    [services.vip]
-    ocf.agent = 'lab:Resource'
-    placement.with = 'db:promoted'
-    health.interval = '1s'
-    stop_timeout = '2s'
-    fencing = 'required'
-    fence_on_stop_failure = true"
-  await runs_on vip n1
-  await in_sync db n1 n2 n3
-  on n1 touch /run/busy
-}
-
-# keeps_its_primary: waits until the cluster has decided not to fence n1.
-keeps_its_primary() {
-  AT=n2 await says 'vip/0 fails to stop on n1: .*n1 is not fenced, since' q status
-  AT=n2 says 'switchover db --force' q fence list
-  AT=n2 promoted_on db n1
-  not test -s "$R/power-cuts"
-}
-
-# recovers_by_fencing: waits until n1 was switched off, and the address runs again. That can be on n1, which boots at once.
-recovers_by_fencing() {
-  await says n1 cat "$R/power-cuts"
-  AT=n2 await runs_on vip .
-}
-
-roles_test_failed_stop_in_a_switchover_fences_the_primary_only_by_force() {
-  fenced_address
-  q service switchover db --to n2
-  keeps_its_primary
-  AT=n2 q service switchover db --force
-  recovers_by_fencing
-}
-
-roles_test_drain_goes_on_without_fencing_when_the_failed_stop_succeeds() {
-  fenced_address
-  q drain n1 --reason test
-  keeps_its_primary
-  on n1 rm /run/busy
-  await runs_on vip 'n[23]'
-  not test -s "$R/power-cuts"
-}
-
-roles_test_failed_stop_in_a_stop_of_the_database_spares_its_primary() {
-  fenced_address
-  q service stop db
-  keeps_its_primary
-  q service start db
-  AT=n2 q service switchover db --force
-  recovers_by_fencing
-}
-
 roles_test_failed_demotion_in_a_switchover_fences_the_primary_only_by_force() {
   start_cluster
   pdu a | q fence apply - --yes
@@ -1100,57 +1002,6 @@ roles_test_failed_demotion_in_a_switchover_fences_the_primary_only_by_force() {
   AT=n2 q service switchover db --force
   await says n1 cat "$R/power-cuts"
   AT=n2 await promoted_on db .
-}
-
-roles_test_address_that_can_neither_start_nor_stop_gets_its_primary_fenced() {
-  fenced_address
-  on n2 touch /run/broken /run/busy
-  on n1 rm /run/busy
-  q service switchover db --to n2
-  await says n2 cat "$R/power-cuts"
-  await runs_on vip .
-}
-
-roles_test_failed_address_that_cannot_stop_gets_its_primary_fenced() {
-  fenced_address
-  on n1 rm /run/resource
-  recovers_by_fencing
-}
-
-roles_test_failed_move_of_another_service_fences_a_primary_only_after_its_switchover() {
-  start_cluster
-  pdu a | q fence apply - --yes
-  apply <<<"[services.db]
-    $(daemon db)
-    placement.instances = 3
-    promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'], preferred = ['n1'] }
-    [services.disk]
-    ocf.agent = 'lab:Resource'
-    placement.preferred = ['n1']
-    fencing = 'required'
-    fence_on_stop_failure = true"
-  await in_sync db n1 n2 n3
-  on n1 touch /run/busy
-  q service move disk n3
-  await says 'n1 is not fenced, since it has the primary of db' q status
-  not test -s "$R/power-cuts"
-  q service switchover db --to n2
-  await says n1 cat "$R/power-cuts"
-  AT=n2 await runs_on disk .
-}
-
-roles_test_switchover_warns_of_a_rival_in_maintenance() {
-  start_cluster
-  apply <<<"services.backup = { $(daemon backup), placement = { apart = ['db:promoted'], preferred = ['n2'] } }
-    [services.db]
-    $(daemon db)
-    placement.instances = 3
-    promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'], preferred = ['n1'] }"
-  await in_sync db n1 n2 n3
-  await runs_on backup n2
-  not says 'must run apart' q service switchover db --to n2 --dry-run
-  q maintenance on --service backup --reason test
-  exits 0 'backup must run apart from the role, but stays on n2' q service switchover db --to n2 --dry-run
 }
 
 roles_test_power_off_test_warns_of_the_last_replica() {

@@ -60,28 +60,6 @@ END
   count_is 5 flushed
 }
 
-services_test_service_with_a_long_grace_outlasts_the_switch() {
-  start_cluster
-  apply <<<"services.db = { $(daemon db), grace = '2m', placement.preferred = ['n3'] }"
-  ip link set switch down
-  for node in n1 n2 n3; do await says "members=\\[\"$node\"\\] causes=.*was lost" cat "$R/$node.log"; done
-  ip link set switch up
-  await runs_on db n3
-  await traced '^n3 db starts$'
-}
-
-services_test_group_stops_in_order_when_its_node_returns_within_its_grace() {
-  start_cluster
-  apply <<<"groups.g = ['fs', 'db']
-    services.fs = { $(daemon fs), grace = '5m', placement.preferred = ['n3'] }
-    services.db = { $(daemon db 3), grace = '5m', stop_timeout = '1m' }"
-  cable n3 down
-  await stage_is n3 pending
-  cable n3 up
-  await traced 'db starts.*db starts'
-  traced 'n3 db stops,n3 db ended,n3 fs stops'
-}
-
 # boot_with_systemd NODE: the packaged unit runs the agent. This systemd starts nothing else, and cannot touch devices or the kernel.
 boot_with_systemd() {
   local units=$R/$1.units

@@ -1,8 +1,16 @@
-//! Scripted scenarios for faults that random runs rarely hit at the right moment. The checkers decide the result, and
-//! `server/sim/mutants/run` relies on that.
+//! Scripted runs. Most are stories in the terms of [`quorate_sim::scenario`]. Those in this file and in `disks`, `fencing`, `services`
+//! and `tickets` work on the `World` itself, for faults that random runs rarely hit at the right moment. The checkers
+//! decide their result, and `server/sim/mutants/run` relies on that.
 
+mod changes;
 mod disks;
+mod failed_stops;
 mod fencing;
+mod maintenance;
+mod order;
+mod probes;
+mod proofs;
+mod roles;
 mod services;
 mod tickets;
 
