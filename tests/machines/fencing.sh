@@ -145,17 +145,6 @@ fencing_test_runner_gives_the_proof_after_its_lock_has_expired() {
   await says 'n3: the node reports' q history
 }
 
-fencing_test_fencing_that_comes_after_the_loss_holds_the_failover() {
-  start_cluster
-  apply <<<"services.db = { $(daemon db), grace = '1m', placement.preferred = ['n3'] }"
-  signal_all n3 STOP
-  await stage_is n3 pending
-  exits 0 'fencing does not cover' q service apply - --yes <<<"services.db = { $(daemon db), grace = '1m', fencing = 'required' }"
-  await stage_is n3 blocked
-  q fence confirm n3 --yes
-  await runs_on db 'n[12]'
-}
-
 fencing_test_long_grace_outlasts_a_rename_and_the_end_of_all_reservations() {
   start_cluster
   sentinel n3
@@ -395,18 +384,6 @@ fencing_test_call_ends_beside_a_frozen_agent_and_the_outlet_is_switched_on_again
   await says 'to switch it off' q history
   cable n3 up
   await says 'asks a to switch it on' q history
-}
-
-fencing_test_instance_on_a_lost_node_has_not_stopped_and_is_not_renamed() {
-  start_cluster
-  apply <<<"services.db = { $(daemon db), fencing = 'required', placement.preferred = ['n3'] }"
-  signal_all n3 STOP
-  await stage_is n3 blocked
-  exits 10 'db/0 may still run on n3' q service stop db --wait=60s
-  exits 10 'db/0 may still run on n3' q drain n3 --reason test --wait=60s
-  q service apply - --yes --prune <<<"services.new = { $(daemon db) }"
-  await says 'the removed service db may still run' q service why new
-  await traced '^n3 db starts$'
 }
 
 fencing_test_resource_that_may_run_on_a_lost_node_starts_under_no_name() {

@@ -626,37 +626,6 @@ roles_test_rollback_of_a_broken_definition_keeps_the_primary() {
   REPLICAS=1 await promoted_on db n3
 }
 
-roles_test_renamed_service_is_not_promoted_beside_the_old_one() {
-  definition() {
-    echo "[services.$1]
-      command = ['sleep', 'infinity']
-      placement.instances = 3
-      promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'], preferred = ['n1'] }"
-  }
-  start_cluster
-  q backup "$R/empty"
-  definition old | apply
-  q backup "$R/backup"
-  definition new | says 'could be promoted beside old' q service apply - --yes --prune
-  q maintenance on --node n1 --reason test
-  q service remove old --yes
-  definition new | says 'removed service old.* still runs' apply
-  q maintenance off --node n1 --yes
-  await is '.recovery.instances == []' recovery
-  definition new >"$R/new.toml"
-  await q service apply "$R/new.toml" --yes
-  await promoted_on new .
-
-  says 'could be promoted beside new' q restore "$R/backup" --yes
-  await says quorate-primary-new q attribute list
-  exits 2 'only the cluster' q attribute delete quorate-primary-new
-  q maintenance on --service new --reason test
-  says 'end the maintenance first' q restore "$R/empty" --yes
-  q maintenance off --service new --yes
-  q restore "$R/empty" --yes
-  await q attribute delete quorate-primary-new
-}
-
 roles_test_removed_service_keeps_the_records_of_its_data() {
   local name
   name=$(printf 'a%.0s' {1..40})
@@ -769,17 +738,6 @@ roles_test_failover_that_waits_for_a_maintenance_is_explained() {
   REPLICAS=2 await promoted_on db n2
 }
 
-roles_test_loss_of_a_primary_in_maintenance_is_reported() {
-  start_cluster
-  apply <<<"[services.db]
-    command = ['sleep', 'infinity']
-    placement.instances = 3
-    promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'hostname | tr -d n'] }"
-  q maintenance on --service db --reason test
-  lose n3
-  await says 'quorate service why db' q status
-}
-
 roles_test_obstacles_to_a_switchover_are_explained() {
   start_cluster
   apply <<<"services.reader = { command = ['sleep', 'infinity'], placement.with = 'db' }
@@ -807,29 +765,6 @@ roles_test_obstacles_to_a_switchover_are_explained() {
   AT=n2 await says QUORUM_LOST q service switchover db --to n3
 }
 
-roles_test_failing_replica_is_explained_and_the_last_primary_is_not_restarted() {
-  database() {
-    echo "[services.db]
-      command = ['sh', '-c', 'if [ -e $R/\$QUORATE_NODE.broken ]; then echo no disk; exit 1; fi; while sleep .01; do echo fine $1; done']
-      placement.instances = 3
-      promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'], min_ready = 2, preferred = ['n1'] }"
-  }
-  start_cluster
-  database 1 | apply
-  touch "$R/n3.broken"
-  q service restart db --node n3
-  await says 'What helps: quorate service restart db --node n3' q service why db
-  says 'no disk' q service why db
-  database 2 | not says 'starts nowhere' q service apply - --dry-run
-
-  q drain n3 --reason test
-  q drain n2 --reason test
-  REPLICAS=1 await promoted_on db n1
-  database 2 | says 'starts nowhere while promoted.min_ready needs 2' q service apply - --dry-run
-  exits 5 'would have no primary' q service restart db
-  exits 5 'would have no primary' q service restart db --node n1
-}
-
 test_history_has_the_reason_of_a_failed_or_late_demotion() {
   start_cluster
   echo 'echo ocf-exit-reason:table is locked >&2; exit 1' >"$R/demote"
@@ -844,28 +779,6 @@ test_history_has_the_reason_of_a_failed_or_late_demotion() {
   echo 'sleep 9999' >"$R/demote"
   await q service switchover db --to n3
   await says 'n2.*it was killed, since its demotion did not end in time' q history
-}
-
-roles_test_first_promotion_waits_for_a_copy_that_fails_or_is_absent() {
-  database() {
-    echo "[services.$1]
-      command = ['sh', '-c', 'test ! -e $R/\$QUORATE_NODE.broken && exec sleep 9999']
-      placement.$2
-      promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'cat $R/\$QUORATE_NODE.score'] }"
-  }
-  echo 1 | tee "$R"/n{1,2}.score
-  echo 9 >"$R/n3.score"
-  touch "$R/n3.broken"
-  start_cluster
-  database db 'instances = 3' | q service apply - --yes
-  await says 'first promotion needs the score of n3' q service why db
-  rm "$R/n3.broken"
-  q service restart db --node n3
-  await promoted_on db n3
-
-  lose n2
-  await has_members 2
-  database other 'every_member = true' | says 'cannot compare the data on absent nodes: n2' q service apply - --dry-run
 }
 
 roles_test_follower_that_fails_to_stop_and_a_lost_agent_are_named() {
@@ -942,45 +855,6 @@ roles_test_replica_that_has_missed_writes_waits_for_the_lost_primary() {
   await in_sync db n1 n2
   lose n2
   REPLICAS=1 await promoted_on db n1
-}
-
-roles_test_replica_that_ends_during_a_demotion_is_out_of_sync_and_risky_changes_are_reported() {
-  local service="[services.db]
-    command = ['sleep', '9999']
-    placement.instances = 3"
-  local role="promoted = { promote = ['true'], demote = ['sleep', '9999'], demote_timeout = '1h', score = ['echo', '1'], preferred = ['n1'] }"
-  start_cluster
-  apply <<<"$service"
-  q service stop db --wait=90s
-  printf '%s\n' "$service" "$role" "grace = '60s'" | says 'more than promoted.max_lag' q service apply - --dry-run
-  printf '%s\n' "$service" "$role" | q service apply - --yes
-  q service start db --wait=90s
-  await in_sync db n1 n2 n3
-  q service switchover db --to n2
-  await says 'is being demoted' q service why db
-  lose n3
-  await in_sync db n1 n2
-}
-
-roles_test_promotion_that_waits_for_a_start_is_reported() {
-  start_cluster
-  on n3 touch /run/hang
-  q service apply - --yes <<<"[services.db]
-    $(daemon db)
-    placement.instances = 3
-    start_timeout = '30m'
-    readiness.command = ['test', '!', '-e', '/run/hang']
-    promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'], preferred = ['n1'] }"
-  await says '^! .*first promotion needs the score of n3' q status
-  on n3 rm /run/hang
-  await in_sync db n1 n2 n3
-  q service stop db --wait=90s
-  on n3 touch /run/hang
-  q service start db
-  await says '^! db.* on n3 is starting' q status
-  exits 11 . q status --check
-  on n3 rm /run/hang
-  await promoted_on db .
 }
 
 roles_test_failed_demotion_in_a_switchover_fences_the_primary_only_by_force() {

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Ordered stops (U7), and short outages.
+# Ordered stops (U7), and units of systemd.
 
 IN_ORDER='n3 web stops,n3 web ended,n3 db stops,n3 db ended,n3 fs stops'
 

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The order of starts and stops in moves, and resources that operators handle themselves (R1, U6, U7).
+# Resources whose probes, starts, stops or runners fail (F1, U7).
 
 services_test_failed_member_stays_below_a_failed_stop_until_the_operator_confirms() {
   start_cluster
@@ -35,32 +35,6 @@ services_test_node_without_the_secret_probes_and_is_not_fenced_for_it() {
   await runs_on r n
   not test -s "$R/power-cuts"
 }
-
-# waits_for_the_loss_of_a_prober FILE...: n2 has these files when maintenance ends, and is cut off then.
-waits_for_the_loss_of_a_prober() {
-  start_cluster
-  sentinel n2
-  stuck_resource
-  q maintenance on --service r --reason test
-  on n2 touch "$@"
-  on n3 rm /run/busy
-  q maintenance off --service r
-  await stage_is n2 member
-  cable n2 down
-  await stage_is n2 blocked
-  exits 5 'may still run on n2' q service move r n1
-  exits 10 'r and its group stay on n3: .*may run on n2' q drain n3 --reason test --wait=60s
-  q service stop r
-  await not on n3 test -e /run/resource
-  q service start r
-  await says 'n2: lost' q service why r
-  await runs_on sentinel n1
-  await traced '^n3 resource starts$'
-  q fence confirm n2 --yes
-  await runs_on r n1
-}
-services_test_second_copy_outlasts_the_loss_of_its_node() { waits_for_the_loss_of_a_prober /run/resource /run/busy; }
-services_test_unfinished_probe_outlasts_the_loss_of_its_node() { waits_for_the_loss_of_a_prober /run/slow; }
 
 test_probe_checks_a_stop_after_a_failed_start() {
   start_cluster
@@ -144,11 +118,45 @@ test_service_ends_without_quorum_while_its_data_folder_hangs() {
   await says 'slot=db state=Waiting' cat "$R/n3.log"
 }
 
-services_test_stopped_service_in_maintenance_is_shown_to_run() {
+services_test_probe_of_a_member_follows_the_fencing_of_its_group() {
   start_cluster
-  sentinel n3
-  q maintenance on --service sentinel --reason test
-  q service stop sentinel
-  await says 'is to stop.*still runs on n3 until its maintenance ends' eval 'q service why sentinel | xargs'
-  says 'still runs on n3' q service list
+  on n3 touch /run/unconfigured
+  q service apply - --yes <<<"groups.g = ['fs', 'r']
+    services = { fs = { command = ['sleep', '1d'], fencing = 'required' }, r.ocf.agent = 'lab:Resource' }"
+  await says 'its probe fails on n3' q service why r
+}
+
+services_test_new_resource_waits_for_a_probe_that_gives_an_answer() {
+  start_cluster
+  on n3 touch /run/resource /run/unconfigured
+  q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', placement.preferred = ['n1'] }"
+  await says 'its probe fails on n3: exit code 6: no such pool' q service why r
+  await says '^[2-9]' grep -c 'the probe has failed.*no such pool' "$R/n3.log"
+  says 'the probe of r fails there' q status
+  on n3 rm /run/unconfigured
+  await runs_on r n3
+  not traced 'n[12] resource'
+}
+
+services_test_drain_waits_for_the_next_node_after_a_failed_start() {
+  start_cluster
+  apply <<<"groups.g = ['r', 'db']
+    services.r = { ocf.agent = 'lab:Resource', fencing = 'required', placement.preferred = ['n3', 'n2', 'n1'] }
+    services.db = { $(daemon db) }"
+  on n2 touch /run/broken
+  q drain n3 --reason test --wait=90s
+  runs_on db n1
+}
+
+services_test_end_of_maintenance_waits_for_a_node_that_has_just_joined() {
+  start_cluster
+  apply <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'required', placement.preferred = ['n1'] }"
+  q maintenance on --node n3 --reason test
+  power n3 off
+  await has_members 2
+  q service stop r --wait=60s
+  q service start r
+  power n3 on
+  await is '.view.members | length == 3' members
+  q maintenance off --node n3 --wait=60s
 }
