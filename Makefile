@@ -12,6 +12,8 @@ BUF := proto/tools/node_modules/.bin/buf
 TYPESCRIPT := sdk-bindings/typescript
 RELEASE := server/packaging/release
 export PATH := $(abspath .tools/bin):$(PATH)
+# Evaluates an expression with the variables of the checks.
+checks = $(shell make --silent --file .ci/checks.mk --eval 'print: SHELL := true' --eval 'print: ; $$(info $(1))' print)
 
 help:
 	@awk -F ':.*## ' '/^##@/ { printf "\n%s\n", substr($$0, 5) } /^[a-z%-]+:.*## / { sub(/%/, "NAME", $$1); \
@@ -30,11 +32,17 @@ example-%: build ## Runs tests/examples/NAME: ip-failover, postgres or sites-pos
 
 ##@ Check
 
-verify: ## The test command: linters, schema, tests, SDKs, pages, compatibility
-	@.ci/checks '-j3 sources' '-j2 rust' '-j5 clusters' databases
+verify: ## The test command: linters, schema, tests, simulation, SDKs, stored data
+	@.ci/checks '-j3 sources' '-j2 rust' '-j3 clusters' databases
 
-verify-slow: ## Upgrades, packages, alerts, long simulations, mutants, fuzzing, advisories
-	@.ci/checks slow
+verify-slow: ## All groups of further tests (hours); `make groups` lists them
+	@.ci/checks $(call checks,$$(foreach group,$$(GROUPS),$$(GROUP_$$(group))))
+
+verify-%: ## One group of verify-slow, such as verify-values or verify-sdks
+	@.ci/checks $(or $(call checks,$$(GROUP_$*)),$(error there is no group $*; `make groups` lists them))
+
+groups: ## Lists the groups of verify-slow, and their checks
+	@printf '%-18s %s\n' $(call checks,$$(foreach group,$$(GROUPS),$$(group) "$$(GROUP_$$(group))"))
 
 check-%: ## Runs one check of .ci/checks.mk, such as check-clippy or check-pages
 	@ALONE=1 .ci/checks $*

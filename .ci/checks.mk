@@ -11,13 +11,11 @@ VENV := $(abspath sdk-bindings/python/.venv)
 RELEASE := server/packaging/release
 WITH_CLUSTER := sdk-bindings/tools/with-cluster $(BIN)
 MAVEN := mvn --quiet --batch-mode -Dstyle.color=never
-# Every command selects the same crates, so that cargo builds each library with one set of features.
-CRATES := --locked --workspace --exclude quorate-benchmark
-AGENT_CRATES := quorate-agent $(patsubst server/agent/%/Cargo.toml,quorate-agent-%,$(wildcard server/agent/*/Cargo.toml))
+# Every command selects the same crates, so that cargo builds each library with one set of features. The core has its own check.
+CRATES := --locked --workspace --exclude quorate-benchmark --exclude quorate-core
 NEXTEST := cargo nextest run --no-fail-fast --tool-config-file retries:$(abspath .config/retries.toml)
-COMMITS := $(file <tests/released/commits)
-RELEASES ?= $(lastword $(COMMITS))
-FROM_COMMITS ?= $(strip $(file <tests/upgrade/previous))
+AREAS := $(patsubst tests/tests/%/mod.rs,%,$(wildcard tests/tests/*/mod.rs))
+PREVIOUS := $(strip $(file <tests/upgrade/previous))
 
 export PATH := $(abspath .tools/bin):$(PATH)
 export QUORATE_TEST_PROGRAMS := $(BIN)
@@ -32,34 +30,58 @@ SHELL := .ci/step
 .ONESHELL:
 MAKEFLAGS += --always-make --no-builtin-rules
 
-## Phases
+## The phases of `make verify`
 
-# A new JVM needs half a second of processor time within the timeout of its first call. So package-java runs beside the compiler,
-# which has a low priority, and not beside other clusters.
-sources: programs clippy rustdoc bare-core doc-tests format version mutant-patches fuzz-lock licences shell workflows api stubs \
-  protoc scripts histories-model $(SDKS:%=sdk-%) $(SDKS:%=released-api-%) package-java
+sources: programs clippy bare-core doc-tests format version mutant-patches fuzz-lock licences shell workflows api stubs scripts \
+  $(SDKS:%=sdk-%) core requirements
 rust: tests simulation
-clusters: pages machines etcd-programs kubernetes $(SDKS:%=package-%) $(SDKS:%=released-%) conformance-rust $(SDKS:%=conformance-%) browser stored interface
-slow: slow-tests slow-machines histories etcd-lint $(JUDGES:%=etcd-%) upgrade benchmarks monitoring earlier-releases install packages dependencies seeds mutants fuzz
-released: $(SDKS:%=released-%) stored interface
+clusters: machines first-pages first-conformance stored interface
 tools: buf venv node-modules
+
+## The groups of `make verify-slow`: each is a list of phases for `checks`
+
+GROUP_membership := tests-membership tests-input tests-tls
+GROUP_networks := tests-net
+GROUP_coordination := tests-quorum tests-coordination tests-access tests-cli
+GROUP_values := tests-values slow-store histories-model histories
+GROUP_services := tests-recovery machines-services
+GROUP_fencing := machines-fencing
+GROUP_roles := machines-roles role-sequences
+GROUP_postgres := databases-postgres
+GROUP_mariadb-redis := databases-mariadb databases-redis
+GROUP_sites := tests-sites
+GROUP_sdks := package-java '-j4 $(addprefix package-,$(filter-out java,$(SDKS))) conformance-rust $(SDKS:%=conformance-%) browser' protoc install
+GROUP_docs := rustdoc pages monitoring
+GROUP_etcd := etcd-programs etcd-lint etcd-comparison etcd-robustness
+GROUP_kubernetes := kubernetes etcd-kubernetes-storage
+GROUP_upgrade := upgrade
+GROUP_packages := packages dependencies
+GROUP_benchmarks := benchmarks
+GROUP_seeds := seeds
+GROUP_models := models
+GROUP_fuzz := fuzz
+# Mutants, by the first letters of their invariants.
+MUTANTS := a-e f-g h i-p q-r s-t u v-z
+$(foreach letters,$(MUTANTS),$(eval GROUP_mutants-$(letters) := mutants-$(letters)))
+
+GROUPS := $(sort $(patsubst GROUP_%,%,$(filter GROUP_%,$(.VARIABLES))))
+ifneq ($(filter-out tests-upgrade $(foreach group,$(GROUPS),$(GROUP_$(group))),$(AREAS:%=tests-%)),)
+$(error a folder of tests/tests is in no group)
+endif
 
 ifndef ALONE
 # Cargo locks its target folder.
 clippy: | programs
-rustdoc: | clippy
-bare-core: | rustdoc
+core: | clippy
+bare-core: | core
 doc-tests: | bare-core
 # Packing rebuilds the SDK's folder.
 $(SDKS:%=conformance-%): conformance-%: | package-%
-$(SDKS:%=released-api-%): released-api-%: | sdk-%
-build-java: | sdk-java
-package-java: | released-api-java
 browser: | package-typescript
 endif
 
 # Dozens of agents run beside the SDKs' programs, and must not have a higher priority than those.
-package-% conformance-% released-%: export QUORATE_PRIORITY := off
+package-% conformance-% first-% machines-%: export QUORATE_PRIORITY := off
 conformance pages machines browser stored interface monitoring etcd-programs kubernetes: export QUORATE_PRIORITY := off
 
 ## Tools and builds
@@ -80,16 +102,20 @@ node-modules:
 	cd sdk-bindings/typescript
 	[ node_modules/.package-lock.json -nt package-lock.json ] || npm ci --ignore-scripts --no-audit --no-fund
 
-# The compiler has a low priority, because the unit tests of the SDKs run meanwhile. Tests with clusters spend most of their time in
-# the agent, so they get an optimised one. Its test `process` makes cargo build it with the libraries of the other tests.
+# The compiler has a low priority, because the unit tests of the SDKs run meanwhile.
 programs:
 	mkdir -p $(BIN)/examples
-	nice cargo test $(CRATES) --no-run --test process \
-	  $(foreach crate,$(AGENT_CRATES),--config=profile.test.package.$(crate).{opt-level=1,debug-assertions=false})
-	ln -f $(TARGET)/debug/quorated $(BIN)
 	nice cargo test $(CRATES) --no-run
-	ln -f $(TARGET)/debug/quorate{,-conformance,-conformance-rust,-sim} $(BIN)
+	ln -f $(TARGET)/debug/quorate{,d,-conformance,-conformance-rust,-sim} $(BIN)
 	ln -f $(TARGET)/debug/examples/watch_members $(BIN)/examples
+
+NEEDS_pages := root node python go curl jq openssl redis
+NEEDS_machines := root python curl jq openssl systemctl dbus fence-agents resource-agents postgresql stateful nftables
+NEEDS_databases := root python jq resource-agents postgresql paf redis mariadb nftables
+
+# Installs beside the compiler what the later phases need. They report what is missing.
+requirements:
+	.ci/need cargo-nextest $(sort $(NEEDS_pages) $(NEEDS_machines) $(NEEDS_databases)) || true
 
 build-rust: programs
 build-python: venv
@@ -215,21 +241,34 @@ sdk-java:
 
 ## Rust tests; .config/nextest.toml schedules them
 
+# Without optimisation the core's tests compile in a fraction of the time. Only its long sequences need the optimiser.
+core:
+	needs cargo-nextest
+	$(NEXTEST) --locked -p quorate-core --cargo-profile dev -E 'not test(/::sequences::/)' $(ARGS)
+
+role-sequences:
+	needs cargo-nextest
+	$(NEXTEST) --locked -p quorate-core -E 'test(/::sequences::/)' $(ARGS)
+
+# Outside `net`, a test that needs root is in a module named `as_root`.
 tests: programs
 	needs cargo-nextest
-	profile=system
-	wants 'the tests with networks, mounts and other users' root || profile=unprivileged
-	$(NEXTEST) $(CRATES) --profile $$profile $(ARGS)
+	wants 'the tests with networks, mounts and other users' root || filter=(-E 'not test(/^net::|as_root::/)')
+	$(NEXTEST) $(CRATES) --profile quick "$${filter[@]}" $(ARGS)
+
+$(patsubst %,tests-%,$(filter-out upgrade,$(AREAS))): tests-%: programs
+	needs cargo-nextest root
+	$(NEXTEST) $(CRATES) --run-ignored all -E 'binary(system) & test(/^$*::/)' $(ARGS)
 
 # These tests only compute, so they get the time that the others leave.
 simulation: programs
 	needs cargo-nextest
-	chrt --idle 0 $(NEXTEST) $(CRATES) --profile simulation
+	chrt --idle 0 $(NEXTEST) $(CRATES) --profile simulation $(ARGS)
 
 doc-tests: programs
-	cargo test $(CRATES) --doc
+	cargo test --locked --workspace --exclude quorate-benchmark --doc
 
-## SDKs, pages and releases, with real agents
+## SDKs, pages, machines and releases, with real agents
 
 NEEDS_python := python
 NEEDS_typescript := node
@@ -249,18 +288,30 @@ conformance: programs $(SDKS:%=build-%)
 	needs root python node go java
 	$(BIN)/quorate-conformance $(ARGS)
 
+first-conformance: programs $(SDKS:%=build-%)
+	needs python node go java
+	$(BIN)/quorate-conformance --scenario barrier,election,fenced,killed_in_call,names,quorum,values,watch_failover --unprivileged
+
 browser: programs build-typescript
 	needs node chromium
 	cd sdk-bindings/typescript && ../../$(WITH_CLUSTER) node build/tests/page/browser.js $(ARGS)
 
+first-pages: programs buf venv
+	needs $(NEEDS_pages)
+	tests/pages/check $(BIN) docs/start.md README.md
+
 pages: programs buf venv
-	needs root node python go curl jq openssl redis
+	needs $(NEEDS_pages)
 	wants 'the blocks with these programs' etcd haproxy nginx prometheus protoc ruby systemctl || true
 	tests/pages/check $(BIN) $(PAGES)
 
 machines: programs
-	needs root python curl jq openssl systemctl dbus fence-agents resource-agents postgresql stateful nftables
+	needs $(NEEDS_machines)
 	tests/machines/check $(BIN) $(ARGS)
+
+machines-fencing machines-roles machines-services: machines-%: programs
+	needs $(NEEDS_machines)
+	tests/machines/check $(BIN) ^$*_test_
 
 etcd-programs: programs
 	needs python openssl etcd postgresql patroni-4 kube-apiserver coredns traefik
@@ -272,24 +323,12 @@ kubernetes: programs
 
 # The resource agents of databases start hundreds of processes in each action. Beside other checks they miss their time limits.
 databases: programs
-	needs root python jq resource-agents postgresql paf redis mariadb nftables
-	JOBS=1 tests/machines/check $(BIN) ^database_
+	needs $(NEEDS_databases)
+	JOBS=1 tests/machines/check $(BIN) $(or $(ARGS),^database_test_)
 
-released-api-python: venv
-released-api-typescript: node-modules
-released-api-java: build-java
-$(SDKS:%=released-api-%): released-api-%:
-	needs history jq $(NEEDS_$*)
-	for commit in $(RELEASES); do
-	  tests/released/build $* $(TARGET)/released/$$commit/$* $$commit
-	  tests/released/api $* $(TARGET)/released/$$commit/$*
-	done
-
-$(SDKS:%=released-%): released-%: programs released-api-%
-	needs history jq $(NEEDS_$*)
-	for folder in $(RELEASES:%=$(TARGET)/released/%/$*); do
-	  PYTHONPATH=$$folder/sdk-bindings/python/src $(BIN)/quorate-conformance --suite $$folder/tests/conformance --only $*
-	done
+databases-mariadb databases-postgres databases-redis: databases-%: programs
+	needs $(NEEDS_databases)
+	JOBS=1 tests/machines/check $(BIN) ^$*_test_
 
 stored: programs
 	needs python
@@ -299,15 +338,15 @@ interface: programs
 	needs python
 	$(WITH_CLUSTER) tests/released/interface $(BIN)
 
-## Slow checks
+## Further slow checks
 
-slow-tests: programs
-	needs cargo-nextest root
-	$(NEXTEST) $(CRATES) --profile slow --run-ignored only $(ARGS)
+slow-store: programs
+	needs cargo-nextest
+	$(NEXTEST) $(CRATES) --profile slow --run-ignored only -E 'not (package(quorate-sim) | binary(system))' $(ARGS)
 
-slow-machines: programs
-	needs root python jq resource-agents postgresql paf nftables
-	JOBS=1 tests/machines/check $(BIN) ^slow_
+models: programs
+	needs cargo-nextest
+	$(NEXTEST) $(CRATES) --profile slow --run-ignored all -E 'binary(models)' $(ARGS)
 
 histories: programs $(SDKS:%=build-%)
 	needs python node go java
@@ -328,11 +367,9 @@ $(JUDGES:%=etcd-%): etcd-%: programs
 
 upgrade: programs
 	needs cargo-nextest history root
-	for commit in $(FROM_COMMITS); do
-	  tests/upgrade/build $(TARGET)/previous/$$commit $$commit
-	  folders+=$${folders:+:}$(TARGET)/previous/$$commit
-	done
-	QUORATE_PREVIOUS_PROGRAMS=$$folders $(NEXTEST) $(CRATES) --profile upgrade $(ARGS)
+	export QUORATE_PREVIOUS_PROGRAMS=$(TARGET)/previous/$(PREVIOUS)
+	tests/upgrade/build "$$QUORATE_PREVIOUS_PROGRAMS" $(PREVIOUS)
+	$(NEXTEST) $(CRATES) -E 'binary(system) & test(/^upgrade::/)' $(ARGS)
 
 benchmarks: programs
 	needs cargo-nextest root go python-clients
@@ -343,11 +380,6 @@ monitoring: programs
 	needs python prometheus
 	tests/monitoring/check $(BIN)
 	tests/monitoring/discovery.py $(BIN)
-
-earlier-releases: programs
-	needs history jq python node go java
-	RESULTS=$$(mktemp -d -p $$RESULTS) ALONE=1 make --file .ci/checks.mk --silent -j4 \
-	  $(SDKS:%=released-%) RELEASES='$(filter-out $(lastword $(COMMITS)),$(COMMITS))'
 
 install: programs
 	needs history python node go java
@@ -367,12 +399,18 @@ dependencies: node-modules
 	$(RELEASE)/checks.py
 
 seeds: programs
+	needs cargo-nextest
+	$(NEXTEST) $(CRATES) --profile slow --run-ignored only -E 'binary(runs)'
 	$(BIN)/quorate-sim --checked
 	$(BIN)/quorate-sim --values
 
 mutants:
 	needs history
 	server/sim/mutants/run $(ARGS)
+
+$(MUTANTS:%=mutants-%): mutants-%:
+	needs history
+	server/sim/mutants/run '[$*]*'
 
 fuzz:
 	needs cargo-fuzz

@@ -16,18 +16,34 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  verify:
-    strategy:
-      fail-fast: false
-      matrix:
-        # The slow checks run at night and on request.
-        target: ${{ fromJSON(contains('schedule workflow_dispatch', github.event_name) && '["verify", "verify-slow"]' || '["verify"]') }}
+  targets:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    outputs:
+      list: ${{ steps.list.outputs.list }}
     steps:
       - uses: actions/checkout@v5
         with:
-          # The checks build the released SDKs and programs from the history.
+          persist-credentials: false
+      - id: list
+        env:
+          # The groups of verify-slow run at night and on request.
+          WITH_GROUPS: ${{ contains('schedule workflow_dispatch', github.event_name) }}
+        run: |
+          { echo verify; if "$WITH_GROUPS"; then make groups | awk '{ print "verify-" $1 }'; fi; } |
+            jq --raw-input --null-input --raw-output '"list=\([inputs])"' >>"$GITHUB_OUTPUT"
+
+  verify:
+    needs: targets
+    strategy:
+      fail-fast: false
+      matrix:
+        target: ${{ fromJSON(needs.targets.outputs.list) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The tests of upgrades build the previous release from the history.
           fetch-depth: 0
           persist-credentials: false
       - uses: actions/setup-go@v6

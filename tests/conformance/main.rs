@@ -13,13 +13,7 @@ mod proxy;
 mod runner;
 mod scenario;
 
-use std::{
-    collections::BTreeMap,
-    fs,
-    path::{Path, PathBuf},
-    process::ExitCode,
-    time::Instant,
-};
+use std::{collections::BTreeMap, fs, path::Path, process::ExitCode, time::Instant};
 
 use anyhow::{Context, Result, ensure};
 use clap::Parser;
@@ -34,20 +28,17 @@ struct Args {
     /// Only drivers whose names contain this.
     #[arg(long, default_value = "")]
     only: String,
-    /// Only scenarios whose names contain this.
-    #[arg(long, default_value = "")]
-    scenario: String,
+    /// Only scenarios whose names contain one of these, separated by commas.
+    #[arg(long, default_value = "", value_delimiter = ',')]
+    scenario: Vec<String>,
     /// How many SDKs are played beside each other, each with agents of its own.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=64))]
     jobs: u8,
-    /// The folder with `drivers.yaml` and `scenarios`, such as that of a release.
-    #[arg(long, default_value = concat!(env!("CARGO_MANIFEST_DIR"), "/conformance"))]
-    suite: PathBuf,
     /// Leaves out the scenarios that need root.
     #[arg(long)]
     unprivileged: bool,
     /// Writes the table into sdk-bindings/README.md.
-    #[arg(long, conflicts_with_all = ["only", "scenario", "suite", "unprivileged"])]
+    #[arg(long, conflicts_with_all = ["only", "scenario", "unprivileged"])]
     write: bool,
 }
 
@@ -60,7 +51,7 @@ type Outcome = std::result::Result<(), String>;
 #[tokio::main]
 async fn main() -> Result<ExitCode> {
     let args = Args::parse();
-    let folder = &args.suite;
+    let folder = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/conformance"));
     let mut scenarios = read_all(&folder.join("scenarios"), &args.scenario)?;
     scenarios.retain(|scenario| !(args.unprivileged && scenario.has_cables));
     let drivers = fs::read_to_string(folder.join("drivers.yaml"))?;

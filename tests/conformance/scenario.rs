@@ -46,14 +46,16 @@ impl Step {
     }
 }
 
-/// The scenarios in a folder whose names contain `part`, in the order of their names.
-pub fn read_all(folder: &Path, part: &str) -> Result<Vec<Scenario>> {
+/// The scenarios in a folder whose names contain one of `parts`, in the order of their names.
+pub fn read_all(folder: &Path, parts: &[String]) -> Result<Vec<Scenario>> {
     let entries = fs::read_dir(folder).with_context(|| format!("cannot read {}", folder.display()))?;
     let mut paths: Vec<PathBuf> = entries.map(|entry| Ok(entry?.path())).collect::<Result<_>>()?;
     paths.sort();
     let name = |path: &PathBuf| path.file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default();
-    paths.retain(|path| name(path).contains(part));
-    ensure!(!paths.is_empty(), "no scenario's name contains {part:?}");
+    for part in parts {
+        ensure!(paths.iter().any(|path| name(path).contains(part)), "no scenario's name contains {part:?}");
+    }
+    paths.retain(|path| parts.iter().any(|part| name(path).contains(part)));
     let read = |path: PathBuf| {
         let text = fs::read_to_string(&path)?;
         let scenario: Scenario = serde_saphyr::from_str(&text).with_context(|| path.display().to_string())?;

@@ -9,7 +9,7 @@
 //! Agents on a busy machine may lose quorum or each other for a moment. Where a test would notice that, and is not about the
 //! defaults, its agents have the flags [`LONG_TIMEOUTS`](services::LONG_TIMEOUTS).
 //!
-//! `make check-tests` runs everything; the tests of failing networks need root and `ip netns`.
+//! `make check-tests-AREA` runs the tests of one folder; the tests of failing networks need root and `ip netns`.
 //! `QUORATE_TEST_PROGRAMS` names a folder with `quorated` and `quorate` to test instead of fresh ones.
 //!
 //! ```text

@@ -128,7 +128,10 @@ impl Scenario {
         scenario.pass(3);
         ALL.into_iter().for_each(|node| scenario.start_agent(node));
         scenario.wait_for_members(3);
-        scenario.retry("the features", |world| world.use_features(Features::known()));
+        scenario.retry("the features", |world| {
+            (0..world.hosts.len())
+                .all(|host| world.hosts[host].node.is_none() || world.uses_features(host, Features::known()))
+        });
         scenario.retry("the state of fencing", |world| world.install_fencing(false, false));
         scenario.pass(3);
         scenario.wait_for("the first primary", |c| c.primary() == Some(primary));

@@ -6,7 +6,6 @@ use quorate_tests::{
     Cli,
     sites::{LEVEL, Sites},
     ticket_service::TicketService,
-    wait_until,
 };
 
 use crate::sites::support::{THREE_SITES, TICKET, cli};

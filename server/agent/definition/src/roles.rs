@@ -205,7 +205,7 @@ pub(super) fn add_implied_dependencies(service: &mut Service) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{can_keep_running, decode, features, parse};
+    use crate::{can_keep_running, decode, parse};
 
     fn database(change: impl FnOnce(&mut v1::Service, &mut v1::Promotion)) -> v1::Service {
         let command = |name: &str| vec![name.to_owned()];

@@ -33,21 +33,15 @@ impl Node {
         self.map_profiles(|profile| profile.features)
     }
 
-    /// The features that all members of the view support; none without a view.
+    /// The features that the cluster uses, and those that it starts because all members support them (G2).
     #[must_use]
-    pub fn common_features(&self) -> Features {
-        let supported = |name| self.profile_of(name).map(|profile| profile.features).unwrap_or_default();
-        self.integration
-            .members()
-            .map(|member| supported(&member.name))
-            .reduce(Features::intersection)
-            .unwrap_or_default()
-    }
-
-    /// The features that the cluster uses, or is about to start (G2).
-    pub(super) fn wanted_features(&self) -> Features {
+    pub fn wanted_features(&self) -> Features {
         let used = self.features_used();
-        if used.contains(self.settings.profile.features) { used } else { used | self.common_features() }
+        if used.contains(self.settings.profile.features) {
+            return used;
+        }
+        let supported = self.member_features().into_iter().map(|(_, features)| features);
+        used | supported.reduce(Features::intersection).unwrap_or_default()
     }
 
     /// Returns the members of the view, each with its ability to represent this cluster in a cluster of clusters.

@@ -23,19 +23,31 @@ impl Caller {
         Box::pin(self.catch_up_on_features(needed)).await
     }
 
-    async fn catch_up_on_features(&self, needed: Features) -> Result<(), ApiError> {
-        let read = self.handle.inspect(|node| (node.features_used(), node.common_features(), node.member_features()));
-        let (used, common, members) = read.await?;
+    /// Checks that the members support these features, and changes nothing.
+    ///
+    /// # Errors
+    /// [`ApiError::TooOld`], [`ApiError::Stopping`].
+    pub async fn check_features(&self, needed: Features) -> Result<(), ApiError> {
+        let (used, members) = self.handle.inspect(|node| (node.features_used(), node.member_features())).await?;
         let new = needed.without(used);
-        if let Some((name, supported)) = members.into_iter().find(|(_, supported)| !supported.contains(new)) {
-            return Err(ApiError::TooOld { name: name.to_string(), features: new.without(supported) });
+        match members.into_iter().find(|(_, supported)| !supported.contains(new)) {
+            Some((name, supported)) => {
+                Err(ApiError::TooOld { name: name.to_string(), features: new.without(supported) })
+            }
+            None => Ok(()),
         }
+    }
+
+    async fn catch_up_on_features(&self, needed: Features) -> Result<(), ApiError> {
+        self.check_features(needed).await?;
+        let (used, wanted) = self.handle.inspect(|node| (node.features_used(), node.wanted_features())).await?;
+        let wanted = wanted | needed;
         // A request can come before the leader's next heartbeat, and a leader of 0.4.0 starts no feature by itself.
-        if !used.contains(common | needed) {
-            let start = Change { wall: wall(), kind: ChangeKind::Features(common | needed) };
+        if used != wanted {
+            let start = Change { wall: wall(), kind: ChangeKind::Features(wanted) };
             Self::system(&self.context).request_leader(Proposal::from(&start)).await?;
         }
-        self.features.fetch_or((used | common | needed).0, Ordering::Relaxed);
+        self.features.fetch_or(wanted.0, Ordering::Relaxed);
         Ok(())
     }
 }

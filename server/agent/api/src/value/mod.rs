@@ -9,7 +9,7 @@ mod watch;
 
 use quorate_core::{
     access::Need,
-    values::{Edit, INTERNAL_PREFIX, LeaseTimes, Query, ValuesChange},
+    values::{Edit, INTERNAL_PREFIX, LeaseTimes, PathRange, Query, ValuesChange},
 };
 use quorate_proto::{
     store::v1::LeaseQuery,

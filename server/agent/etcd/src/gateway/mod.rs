@@ -14,10 +14,7 @@ use hyper::{
     header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue},
     http::uri::PathAndQuery,
 };
-use quorate_agent_api::{
-    ApiError, ApiService, Caller, Context, RequestLimitLayer,
-    etcd::{Failure, INCOMPLETE},
-};
+use quorate_agent_api::{ApiService, Caller, Context, RequestLimitLayer, etcd::INCOMPLETE};
 use quorate_core::StaleReason;
 use quorate_proto::store::v1::etcd_request::Kind;
 use serde_json::json;
