@@ -111,14 +111,14 @@ impl World {
         self.edit_catalog(vec![Edit::Fencing(Arc::new(config))])
     }
 
-    /// Records a runner's report that its instance has ended.
-    pub(super) fn record_instance_end(&mut self, act: &Act) {
-        if let (true, Act::HolderEnded { path, token }) = (self.fencing.is_active, act) {
-            self.commit_change(|database| {
-                let changes = runner_releases(&database.rules.catalog.fencing, path, *token, |_| true);
-                Some(ChangeKind::Fencing { epoch: database.epoch, changes })
-            });
-        }
+    /// Records a runner's report that its instance has ended. Returns whether that has succeeded, or was not needed.
+    pub(super) fn record_instance_end(&mut self, act: &Act) -> bool {
+        let (true, Act::HolderEnded { path, token }) = (self.fencing.is_active, act) else { return true };
+        let rules = self.commit_change(|database| {
+            let changes = runner_releases(&database.rules.catalog.fencing, path, *token, |_| true);
+            Some(ChangeKind::Fencing { epoch: database.epoch, changes })
+        });
+        rules.is_some()
     }
 
     pub(super) fn step_fencing(&mut self) {

@@ -542,18 +542,24 @@ impl World {
         let reached = |to: &usize| *to != host && self.hosts[*to].node.is_some() && is_open(*to);
         let others: Vec<usize> = (0..self.hosts.len()).filter(reached).collect();
         if others.is_empty() {
-            if tries > 0 {
-                let later = self.time + Duration::from_millis(100);
-                self.schedule(later, SimEvent::ReportEnd { host, request, tries: tries - 1 });
-            }
-            return;
+            return self.report_end_later(host, request, tries);
         }
         let to = others[self.runners.rng.below(others.len())];
         self.log(|| format!("n{host} tells n{to} what has ended: {:?}", request.act));
-        self.record_instance_end(&request.act);
+        // In random runs, a report also gets lost now and then.
+        if !self.record_instance_end(&request.act) && self.script.is_some() {
+            return self.report_end_later(host, request, tries);
+        }
         self.runners.next += 1;
         let (ticket, patience) = (FIRST_TICKET + self.runners.next, WaitUntil::Answer);
         self.handle(to, Event::Command(Command::Coordinate { caller_id: ticket, request, wait_for: patience }));
+    }
+
+    fn report_end_later(&mut self, host: usize, request: Request, tries: u32) {
+        if tries > 0 {
+            let later = self.time + Duration::from_millis(100);
+            self.schedule(later, SimEvent::ReportEnd { host, request, tries: tries - 1 });
+        }
     }
 
     /// Reports an event to the agent that started the process, if that agent still runs.

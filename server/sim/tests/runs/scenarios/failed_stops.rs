@@ -62,8 +62,14 @@ fn move_outlasts_the_loss_of_another_node() {
         run_stuck_group(c, command("fs"), resource("r"));
         c.move_to("fs", N1);
         wait_for_failed_stop(c);
+        let epoch = |c: &Scenario| c.recovery().unwrap().epoch.0;
+        let before = epoch(c);
         c.kill_agent(N2);
         c.wait_for_members(2);
+        // Now and then the new grant skips an epoch. That cancels the move, and the operator repeats it.
+        if epoch(c) > before + 1 {
+            c.move_to("fs", N1);
+        }
         c.repair(&[N3], "r");
         c.wait_on("r", &[N1]);
     });
@@ -149,7 +155,6 @@ fn storage_stays_below_a_removed_service_that_fails_to_stop() {
     });
 }
 
-/// n3 must not be the primary: the simulated runner of `vg` reports its end only once.
 fn storage_waits_for_its_former_user(c: &mut Scenario, leave_group: fn(&mut Scenario)) {
     run_stuck_group(c, command("vg").fenced(), r());
     leave_group(c);
@@ -165,14 +170,12 @@ fn storage_waits_for_its_former_user(c: &mut Scenario, leave_group: fn(&mut Scen
 
 #[test]
 fn storage_waits_for_a_removed_member() {
-    play_with_primary(N1, |c| storage_waits_for_its_former_user(c, |c| c.remove(&["r"])));
+    play(|c| storage_waits_for_its_former_user(c, |c| c.remove(&["r"])));
 }
 
 #[test]
 fn storage_waits_for_a_changed_member() {
-    play_with_primary(N1, |c| {
-        storage_waits_for_its_former_user(c, |c| c.define([resource("r").program("y").stop_timeout(2)]))
-    });
+    play(|c| storage_waits_for_its_former_user(c, |c| c.define([resource("r").program("y").stop_timeout(2)])));
 }
 
 #[test]
