@@ -70,6 +70,9 @@ impl Node {
     }
 }
 
+/// Maximum number of clusters that are formed to get the wanted first primary.
+const MAX_FORMATIONS: u64 = 20;
+
 /// A cluster of three voters with the default timeouts, and no fence device.
 ///
 /// Each method that waits or asserts panics at its caller, and prints the seed, the trace and the status.
@@ -103,7 +106,10 @@ fn seeds() -> u64 {
 
 #[track_caller]
 fn play_once(seed: u64, primary: Node, story: fn(&mut Scenario)) {
-    let mut scenario = Scenario::form(seed, primary);
+    // The node that starts first mostly becomes the primary. Where it does not, another seed takes its turn.
+    let mut formed = (0..MAX_FORMATIONS).map(|attempt| Scenario::form(seed + (attempt << 32), primary));
+    let mut scenario =
+        formed.find(|scenario| scenario.primary() == Some(primary)).expect("no seed gives this first primary");
     story(&mut scenario);
     scenario.check_invariants();
 }
@@ -134,7 +140,6 @@ impl Scenario {
         });
         scenario.retry("the state of fencing", |world| world.install_fencing(false, false));
         scenario.pass(3);
-        scenario.wait_for("the first primary", |c| c.primary() == Some(primary));
         scenario
     }
 
