@@ -502,7 +502,7 @@ func (x *GetAgentResponse) GetAgent() *Agent {
 // An agent.
 type Agent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Version of the program, such as "0.1.0".
+	// Version of the program, such as "0.5.0".
 	Version string `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
 	// Name of the node.
 	NodeName string `protobuf:"bytes,2,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
@@ -1070,10 +1070,10 @@ type BackupResponse struct {
 	Chunk []byte `protobuf:"bytes,2,opt,name=chunk,proto3" json:"chunk,omitempty"`
 	// Size of the whole file in bytes.
 	TotalBytes uint64 `protobuf:"varint,3,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
-	// Revision of the durable values in the backup; 0 from agents before 0.4.0.
+	// Revision of the durable values in the backup.
 	ValuesRevision uint64 `protobuf:"varint,4,opt,name=values_revision,json=valuesRevision,proto3" json:"values_revision,omitempty"`
-	// Revision of the keys of etcd's clients in the backup; 0 from agents before 0.4.0. Of two stale backups of one
-	// cluster, the newer one has no lower revision.
+	// Revision of the keys of etcd's clients in the backup. Of two stale backups of one cluster, the newer one has no
+	// lower revision.
 	EtcdRevision  uint64 `protobuf:"varint,5,opt,name=etcd_revision,json=etcdRevision,proto3" json:"etcd_revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1221,11 +1221,11 @@ type RestoreResponse struct {
 	Epoch uint64 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// Number of history records in the backup.
 	RecordCount uint32 `protobuf:"varint,5,opt,name=record_count,json=recordCount,proto3" json:"record_count,omitempty"`
-	// Version of the program that made the backup, such as "0.1.0".
+	// Version of the program that made the backup, such as "0.5.0".
 	ProgramVersion string `protobuf:"bytes,6,opt,name=program_version,json=programVersion,proto3" json:"program_version,omitempty"`
 	// Number of durable values in the backup.
 	ValueCount uint64 `protobuf:"varint,7,opt,name=value_count,json=valueCount,proto3" json:"value_count,omitempty"`
-	// True if the existing durable values stay as they are: the backup is of a release before 0.4.0, and has no values.
+	// True if the existing durable values stay as they are: the backup has format 1 or 2, and no values.
 	ValuesKept bool `protobuf:"varint,8,opt,name=values_kept,json=valuesKept,proto3" json:"values_kept,omitempty"`
 	// True if the backup chooses voters differently than the cluster did before the restore. The cluster then changes its voters to match.
 	VoterPolicyDiffers bool `protobuf:"varint,9,opt,name=voter_policy_differs,json=voterPolicyDiffers,proto3" json:"voter_policy_differs,omitempty"`

@@ -243,7 +243,7 @@ type StreamCallsRequest_ChangeValues struct {
 }
 
 type StreamCallsRequest_GetValue struct {
-	// ValueService.GetValue. Agents before 0.4.0 answer BAD_REQUEST.
+	// ValueService.GetValue.
 	GetValue *GetValueRequest `protobuf:"bytes,11,opt,name=get_value,json=getValue,proto3,oneof"`
 }
 

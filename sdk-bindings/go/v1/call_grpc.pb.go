@@ -39,7 +39,7 @@ type CallServiceClient interface {
 	// A call that fails ends the stream with the error of that call. Later requests on the stream are not executed.
 	// Cancel the stream to cancel the present call. A request has at most 1 MiB.
 	//
-	// Agents before 0.3.0 answer UNIMPLEMENTED: call the methods themselves then.
+	// A proxy that does not pass this method on answers UNIMPLEMENTED: call the methods themselves then.
 	//
 	// Errors: those of each method, STOPPING, and BAD_REQUEST if `quorate-at` names a higher level.
 	StreamCalls(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[StreamCallsRequest, StreamCallsResponse], error)
@@ -81,7 +81,7 @@ type CallServiceServer interface {
 	// A call that fails ends the stream with the error of that call. Later requests on the stream are not executed.
 	// Cancel the stream to cancel the present call. A request has at most 1 MiB.
 	//
-	// Agents before 0.3.0 answer UNIMPLEMENTED: call the methods themselves then.
+	// A proxy that does not pass this method on answers UNIMPLEMENTED: call the methods themselves then.
 	//
 	// Errors: those of each method, STOPPING, and BAD_REQUEST if `quorate-at` names a higher level.
 	StreamCalls(grpc.BidiStreamingServer[StreamCallsRequest, StreamCallsResponse]) error

@@ -31,7 +31,7 @@ const (
 //
 // Reads and imports the keys that programs store through the etcd listener. The keys are separate from durable values,
 // and have their own revisions: in the responses of this service, `ResponseHeader.revision` is the revision of the keys.
-// The service works also at agents without that listener. It needs the feature `etcd-keys`.
+// The service works also at agents without that listener.
 type EtcdServiceClient interface {
 	// Returns keys in the order of their bytes, with every change that was confirmed before the call. The caller must be
 	// allowed to read the whole range. Safe to retry.
@@ -80,7 +80,7 @@ func (c *etcdServiceClient) ImportEtcdKeys(ctx context.Context, in *ImportEtcdKe
 //
 // Reads and imports the keys that programs store through the etcd listener. The keys are separate from durable values,
 // and have their own revisions: in the responses of this service, `ResponseHeader.revision` is the revision of the keys.
-// The service works also at agents without that listener. It needs the feature `etcd-keys`.
+// The service works also at agents without that listener.
 type EtcdServiceServer interface {
 	// Returns keys in the order of their bytes, with every change that was confirmed before the call. The caller must be
 	// allowed to read the whole range. Safe to retry.

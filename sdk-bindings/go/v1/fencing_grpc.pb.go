@@ -32,7 +32,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // Configures and tests fence devices, and takes the confirmations of operators. GetRecovery and WatchRecovery report
-// the status, in `Recovery.fencing`. Needs the feature `fencing`.
+// the status, in `Recovery.fencing`.
 type FencingServiceClient interface {
 	// Replaces all fence devices and levels. Blocks until a majority of the voters has stored the change on disk. Safe to
 	// retry.
@@ -110,7 +110,7 @@ func (c *fencingServiceClient) ConfirmFenced(ctx context.Context, in *ConfirmFen
 // for forward compatibility.
 //
 // Configures and tests fence devices, and takes the confirmations of operators. GetRecovery and WatchRecovery report
-// the status, in `Recovery.fencing`. Needs the feature `fencing`.
+// the status, in `Recovery.fencing`.
 type FencingServiceServer interface {
 	// Replaces all fence devices and levels. Blocks until a majority of the voters has stored the change on disk. Safe to
 	// retry.

@@ -938,7 +938,7 @@ type LeaveRequest struct {
 	// True to go ahead even if the remaining nodes lose quorum.
 	EndQuorum bool `protobuf:"varint,1,opt,name=end_quorum,json=endQuorum,proto3" json:"end_quorum,omitempty"`
 	// The `boot_count` of the agent that is to leave, from AdminService.GetAgent; 0 for any. With it, a retry does not stop a
-	// later agent of that node. Agents before 0.4.0 ignore it.
+	// later agent of that node.
 	BootCount     uint64 `protobuf:"varint,2,opt,name=boot_count,json=bootCount,proto3" json:"boot_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

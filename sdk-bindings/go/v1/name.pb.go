@@ -1203,7 +1203,7 @@ type NameSnapshot struct {
 	Bindings []*Binding `protobuf:"bytes,2,rep,name=bindings,proto3" json:"bindings,omitempty"`
 	// Whether more messages of the same snapshot follow.
 	More bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
-	// True in the first message of a snapshot. Agents before 0.4.0 do not set it.
+	// True in the first message of a snapshot.
 	First         bool `protobuf:"varint,4,opt,name=first,proto3" json:"first,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -701,7 +701,7 @@ type Service struct {
 	WithoutQuorum WithoutQuorum `protobuf:"varint,11,opt,name=without_quorum,json=withoutQuorum,proto3,enum=quorate.v1.WithoutQuorum" json:"without_quorum,omitempty"`
 	// Time for which an instance continues to run without quorum, in case quorum returns; 500 ms if unset. `grace` and
 	// `loss_timeout` together may be at most 1 h, or 4 s with `ticket`: another node waits that long before it starts the
-	// instance. More than 4 s needs the feature `fencing`.
+	// instance.
 	Grace *durationpb.Duration `protobuf:"bytes,12,opt,name=grace,proto3" json:"grace,omitempty"`
 	// Time that an instance has to end after it lost the right to run, before it is killed; 500 ms if unset.
 	LossTimeout *durationpb.Duration `protobuf:"bytes,13,opt,name=loss_timeout,json=lossTimeout,proto3" json:"loss_timeout,omitempty"`
@@ -734,27 +734,26 @@ type Service struct {
 	Ticket string `protobuf:"bytes,26,opt,name=ticket,proto3" json:"ticket,omitempty"`
 	// Files that hold secrets, by the names of environment variables or, for a resource agent, of parameters: at most 16 absolute
 	// paths. The agent reads them on its own node at each start of an instance; a file has at most 16 KiB of UTF-8, and its last line
-	// end is removed. Defining secrets needs the right to define services for root. Needs the feature `daemon-options`.
+	// end is removed. Defining secrets needs the right to define services for root.
 	Secrets map[string]string `protobuf:"bytes,27,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// True to send `stop_signal` only to the main process of a program or task. Its other processes get the signal when the main
-	// process has ended. Needs the feature `daemon-options`.
+	// process has ended.
 	StopMainOnly bool `protobuf:"varint,28,opt,name=stop_main_only,json=stopMainOnly,proto3" json:"stop_main_only,omitempty"`
 	// Maximum duration of the `monitor` action of a resource agent: 10 ms to 1 h; from its metadata if unset. Also limits
-	// `score`, `follow` and `is_promoted` of a role, which have 10 s if it is unset. Needs the feature `daemon-options`.
+	// `score`, `follow` and `is_promoted` of a role, which have 10 s if it is unset.
 	MonitorTimeout *durationpb.Duration `protobuf:"bytes,29,opt,name=monitor_timeout,json=monitorTimeout,proto3" json:"monitor_timeout,omitempty"`
-	// Whether a failover needs proof that the instance has ended. Needs the feature `fencing`.
+	// Whether a failover needs proof that the instance has ended.
 	Fencing Fencing `protobuf:"varint,30,opt,name=fencing,proto3,enum=quorate.v1.Fencing" json:"fencing,omitempty"`
 	// True to have a device fence a member on which the instance fails to stop, after all other instances have moved.
 	// Needs FENCING_REQUIRED.
 	FenceOnStopFailure bool `protobuf:"varint,31,opt,name=fence_on_stop_failure,json=fenceOnStopFailure,proto3" json:"fence_on_stop_failure,omitempty"`
-	// False to start a resource agent or a systemd unit without looking for it on all members first. Needs the feature
-	// `fencing`.
+	// False to start a resource agent or a systemd unit without looking for it on all members first.
 	Probe *bool `protobuf:"varint,32,opt,name=probe,proto3,oneof" json:"probe,omitempty"`
 	// Promotes some of the instances, such as the primary of a replicated database; none if unset. Only for programs and
-	// resource agents. Needs the feature `roles`.
+	// resource agents.
 	Promoted *Promotion `protobuf:"bytes,33,opt,name=promoted,proto3" json:"promoted,omitempty"`
 	// True to give a resource agent stand-ins for Pacemaker's commands, such as `crm_attribute`. An agent with `promoted`
-	// always has them. Needs the feature `roles`.
+	// always has them.
 	PacemakerCommands bool `protobuf:"varint,34,opt,name=pacemaker_commands,json=pacemakerCommands,proto3" json:"pacemaker_commands,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache

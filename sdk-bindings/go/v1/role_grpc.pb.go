@@ -45,8 +45,8 @@ type RoleServiceClient interface {
 	//
 	// Errors: QUORUM_LOST, STOPPING.
 	ListAttributes(ctx context.Context, in *ListAttributesRequest, opts ...grpc.CallOption) (*ListAttributesResponse, error)
-	// Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry. Needs the
-	// feature `roles`. Only the cluster writes names that begin with `quorate-nodes-`, `quorate-primary-` or
+	// Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry.
+	// Only the cluster writes names that begin with `quorate-nodes-`, `quorate-primary-` or
 	// `quorate-in-sync-`.
 	//
 	// Errors: BAD_REQUEST, NODE_NOT_FOUND (with `until_reboot`, the node must be a member), LIMIT_REACHED (all attributes
@@ -111,8 +111,8 @@ type RoleServiceServer interface {
 	//
 	// Errors: QUORUM_LOST, STOPPING.
 	ListAttributes(context.Context, *ListAttributesRequest) (*ListAttributesResponse, error)
-	// Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry. Needs the
-	// feature `roles`. Only the cluster writes names that begin with `quorate-nodes-`, `quorate-primary-` or
+	// Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry.
+	// Only the cluster writes names that begin with `quorate-nodes-`, `quorate-primary-` or
 	// `quorate-in-sync-`.
 	//
 	// Errors: BAD_REQUEST, NODE_NOT_FOUND (with `until_reboot`, the node must be a member), LIMIT_REACHED (all attributes

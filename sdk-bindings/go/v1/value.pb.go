@@ -397,7 +397,7 @@ type ValueEdit_Delete struct {
 }
 
 type ValueEdit_PutLeased struct {
-	// Sets the value, and attaches it to a lease. Agents before 0.4.0 refuse the request with BAD_REQUEST.
+	// Sets the value, and attaches it to a lease.
 	PutLeased *LeasedValue `protobuf:"bytes,4,opt,name=put_leased,json=putLeased,proto3,oneof"`
 }
 
@@ -469,7 +469,7 @@ type GetValueRequest struct {
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	// Required consistency of the response.
 	Consistency Consistency `protobuf:"varint,2,opt,name=consistency,proto3,enum=quorate.v1.Consistency" json:"consistency,omitempty"`
-	// Revision at which to read; 0 for the current one. `header.revision` confirms it: agents before 0.4.0 ignore this field.
+	// Revision at which to read; 0 for the current one.
 	Revision uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
 	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
 	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
@@ -607,8 +607,7 @@ type PutValueRequest struct {
 	Ttl *durationpb.Duration `protobuf:"bytes,6,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// Replaces each condition `older_than`: the value does not exist, or was last changed in another period of this length.
 	// Periods count from 1970 in UTC, by the clocks of the leaders. For clocks that differ, a period begins a tenth early
-	// (30 s at most), and the last change must be a tenth of a period old (1 min at most). A cluster without the feature
-	// `value-history` applies `older_than` instead.
+	// (30 s at most), and the last change must be a tenth of a period old (1 min at most).
 	Period *durationpb.Duration `protobuf:"bytes,7,opt,name=period,proto3" json:"period,omitempty"`
 	// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
 	// repeats the first response, or fails with REQUEST_FORGOTTEN.
@@ -710,7 +709,7 @@ type PutValueResponse struct {
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// Revision of this change.
 	ModifiedRevision uint64 `protobuf:"varint,2,opt,name=modified_revision,json=modifiedRevision,proto3" json:"modified_revision,omitempty"`
-	// Lease of the value; 0 for none. Agents before 0.4.0 ignore `lease_id` and `ttl`, and return 0.
+	// Lease of the value; 0 for none.
 	LeaseId       uint64 `protobuf:"varint,3,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1056,7 +1055,7 @@ type ListValuesRequest struct {
 	PageSize uint32 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// `next_page_token` of the previous page; empty for the first page.
 	PageToken string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Revision at which to read; 0 for the current one. `header.revision` confirms it: agents before 0.4.0 ignore this field.
+	// Revision at which to read; 0 for the current one.
 	Revision uint64 `protobuf:"varint,6,opt,name=revision,proto3" json:"revision,omitempty"`
 	// First path of the range, in the order of UTF-8 bytes; empty for no lower bound. It narrows `prefix`.
 	StartPath string `protobuf:"bytes,7,opt,name=start_path,json=startPath,proto3" json:"start_path,omitempty"`
@@ -1233,7 +1232,7 @@ type WatchValuesRequest struct {
 	// Resumes the stream after this cursor, which may come from any agent of the cluster. Empty starts with all current
 	// values.
 	Cursor string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// True to watch only the path that equals `prefix`. Agents before 0.4.0 ignore this field.
+	// True to watch only the path that equals `prefix`.
 	Exact bool `protobuf:"varint,3,opt,name=exact,proto3" json:"exact,omitempty"`
 	// True to get the previous value with each change.
 	WithPrevious bool `protobuf:"varint,4,opt,name=with_previous,json=withPrevious,proto3" json:"with_previous,omitempty"`
@@ -1476,7 +1475,7 @@ type ValueSnapshot struct {
 	Values []*Value `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"`
 	// Whether more messages of the same snapshot follow.
 	More bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
-	// True in the first message of a snapshot. Agents before 0.4.0 do not set it.
+	// True in the first message of a snapshot.
 	First         bool `protobuf:"varint,4,opt,name=first,proto3" json:"first,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

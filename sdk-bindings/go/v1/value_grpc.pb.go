@@ -47,7 +47,7 @@ const (
 // responses of this service, `ResponseHeader.revision` is the revision of the values.
 //
 // The cluster keeps superseded versions for an hour, within 32 MiB or half the size of all values, whichever is more.
-// Older revisions are compacted. History, leases and ranges need the feature `value-history`.
+// Older revisions are compacted.
 //
 // Changes need quorum. Any agent accepts them and forwards them to the leader. During a change of leader, they may wait
 // up to 3 s; then they fail with QUORUM_LOST.
@@ -271,7 +271,7 @@ type ValueService_WatchValuesClient = grpc.ServerStreamingClient[WatchValuesResp
 // responses of this service, `ResponseHeader.revision` is the revision of the values.
 //
 // The cluster keeps superseded versions for an hour, within 32 MiB or half the size of all values, whichever is more.
-// Older revisions are compacted. History, leases and ranges need the feature `value-history`.
+// Older revisions are compacted.
 //
 // Changes need quorum. Any agent accepts them and forwards them to the leader. During a change of leader, they may wait
 // up to 3 s; then they fail with QUORUM_LOST.

@@ -282,7 +282,7 @@ class Agent(_message.Message):
     SELF_DISTRUST_FIELD_NUMBER: _builtins.int
     PROBLEMS_FIELD_NUMBER: _builtins.int
     version: _builtins.str
-    """Version of the program, such as "0.1.0"."""
+    """Version of the program, such as "0.5.0"."""
     node_name: _builtins.str
     """Name of the node."""
     node_id: _builtins.str
@@ -557,10 +557,10 @@ class BackupResponse(_message.Message):
     total_bytes: _builtins.int
     """Size of the whole file in bytes."""
     values_revision: _builtins.int
-    """Revision of the durable values in the backup; 0 from agents before 0.4.0."""
+    """Revision of the durable values in the backup."""
     etcd_revision: _builtins.int
-    """Revision of the keys of etcd's clients in the backup; 0 from agents before 0.4.0. Of two stale backups of one
-    cluster, the newer one has no lower revision.
+    """Revision of the keys of etcd's clients in the backup. Of two stale backups of one cluster, the newer one has no
+    lower revision.
     """
     @_builtins.property
     def header(self) -> _common_pb2.ResponseHeader:
@@ -637,11 +637,11 @@ class RestoreResponse(_message.Message):
     record_count: _builtins.int
     """Number of history records in the backup."""
     program_version: _builtins.str
-    """Version of the program that made the backup, such as "0.1.0"."""
+    """Version of the program that made the backup, such as "0.5.0"."""
     value_count: _builtins.int
     """Number of durable values in the backup."""
     values_kept: _builtins.bool
-    """True if the existing durable values stay as they are: the backup is of a release before 0.4.0, and has no values."""
+    """True if the existing durable values stay as they are: the backup has format 1 or 2, and no values."""
     voter_policy_differs: _builtins.bool
     """True if the backup chooses voters differently than the cluster did before the restore. The cluster then changes its voters to match."""
     has_etcd_clients: _builtins.bool

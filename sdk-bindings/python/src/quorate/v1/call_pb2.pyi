@@ -86,7 +86,7 @@ class StreamCallsRequest(_message.Message):
 
     @_builtins.property
     def get_value(self) -> _value_pb2.GetValueRequest:
-        """ValueService.GetValue. Agents before 0.4.0 answer BAD_REQUEST."""
+        """ValueService.GetValue."""
 
     def __init__(
         self,

@@ -44,7 +44,7 @@ class CallServiceStub:
     A call that fails ends the stream with the error of that call. Later requests on the stream are not executed.
     Cancel the stream to cancel the present call. A request has at most 1 MiB.
 
-    Agents before 0.3.0 answer UNIMPLEMENTED: call the methods themselves then.
+    A proxy that does not pass this method on answers UNIMPLEMENTED: call the methods themselves then.
 
     Errors: those of each method, STOPPING, and BAD_REQUEST if `quorate-at` names a higher level.
     """
@@ -65,7 +65,7 @@ class CallServiceAsyncStub(CallServiceStub):
     A call that fails ends the stream with the error of that call. Later requests on the stream are not executed.
     Cancel the stream to cancel the present call. A request has at most 1 MiB.
 
-    Agents before 0.3.0 answer UNIMPLEMENTED: call the methods themselves then.
+    A proxy that does not pass this method on answers UNIMPLEMENTED: call the methods themselves then.
 
     Errors: those of each method, STOPPING, and BAD_REQUEST if `quorate-at` names a higher level.
     """
@@ -89,7 +89,7 @@ class CallServiceServicer(metaclass=_abc_1.ABCMeta):
         A call that fails ends the stream with the error of that call. Later requests on the stream are not executed.
         Cancel the stream to cancel the present call. A request has at most 1 MiB.
 
-        Agents before 0.3.0 answer UNIMPLEMENTED: call the methods themselves then.
+        A proxy that does not pass this method on answers UNIMPLEMENTED: call the methods themselves then.
 
         Errors: those of each method, STOPPING, and BAD_REQUEST if `quorate-at` names a higher level.
         """

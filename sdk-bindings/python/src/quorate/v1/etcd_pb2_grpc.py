@@ -28,7 +28,7 @@ if _version_not_supported:
 class EtcdServiceStub:
     """Reads and imports the keys that programs store through the etcd listener. The keys are separate from durable values,
     and have their own revisions: in the responses of this service, `ResponseHeader.revision` is the revision of the keys.
-    The service works also at agents without that listener. It needs the feature `etcd-keys`.
+    The service works also at agents without that listener.
     """
 
     def __init__(self, channel):
@@ -52,7 +52,7 @@ class EtcdServiceStub:
 class EtcdServiceServicer:
     """Reads and imports the keys that programs store through the etcd listener. The keys are separate from durable values,
     and have their own revisions: in the responses of this service, `ResponseHeader.revision` is the revision of the keys.
-    The service works also at agents without that listener. It needs the feature `etcd-keys`.
+    The service works also at agents without that listener.
     """
 
     def ListEtcdKeys(self, request, context):
@@ -100,7 +100,7 @@ def add_EtcdServiceServicer_to_server(servicer, server):
 class EtcdService:
     """Reads and imports the keys that programs store through the etcd listener. The keys are separate from durable values,
     and have their own revisions: in the responses of this service, `ResponseHeader.revision` is the revision of the keys.
-    The service works also at agents without that listener. It needs the feature `etcd-keys`.
+    The service works also at agents without that listener.
     """
 
     @staticmethod

@@ -29,7 +29,7 @@ GRPC_VERSION: str
 class EtcdServiceStub:
     """Reads and imports the keys that programs store through the etcd listener. The keys are separate from durable values,
     and have their own revisions: in the responses of this service, `ResponseHeader.revision` is the revision of the keys.
-    The service works also at agents without that listener. It needs the feature `etcd-keys`.
+    The service works also at agents without that listener.
     """
 
     @_typing.overload
@@ -54,7 +54,7 @@ class EtcdServiceStub:
 class EtcdServiceAsyncStub(EtcdServiceStub):
     """Reads and imports the keys that programs store through the etcd listener. The keys are separate from durable values,
     and have their own revisions: in the responses of this service, `ResponseHeader.revision` is the revision of the keys.
-    The service works also at agents without that listener. It needs the feature `etcd-keys`.
+    The service works also at agents without that listener.
     """
 
     def __init__(self, channel: _aio.Channel) -> None: ...
@@ -75,7 +75,7 @@ class EtcdServiceAsyncStub(EtcdServiceStub):
 class EtcdServiceServicer(metaclass=_abc_1.ABCMeta):
     """Reads and imports the keys that programs store through the etcd listener. The keys are separate from durable values,
     and have their own revisions: in the responses of this service, `ResponseHeader.revision` is the revision of the keys.
-    The service works also at agents without that listener. It needs the feature `etcd-keys`.
+    The service works also at agents without that listener.
     """
 
     @_abc_1.abstractmethod

@@ -27,7 +27,7 @@ if _version_not_supported:
 
 class FencingServiceStub:
     """Configures and tests fence devices, and takes the confirmations of operators. GetRecovery and WatchRecovery report
-    the status, in `Recovery.fencing`. Needs the feature `fencing`.
+    the status, in `Recovery.fencing`.
     """
 
     def __init__(self, channel):
@@ -60,7 +60,7 @@ class FencingServiceStub:
 
 class FencingServiceServicer:
     """Configures and tests fence devices, and takes the confirmations of operators. GetRecovery and WatchRecovery report
-    the status, in `Recovery.fencing`. Needs the feature `fencing`.
+    the status, in `Recovery.fencing`.
     """
 
     def ConfigureFencing(self, request, context):
@@ -137,7 +137,7 @@ def add_FencingServiceServicer_to_server(servicer, server):
  # This class is part of an EXPERIMENTAL API.
 class FencingService:
     """Configures and tests fence devices, and takes the confirmations of operators. GetRecovery and WatchRecovery report
-    the status, in `Recovery.fencing`. Needs the feature `fencing`.
+    the status, in `Recovery.fencing`.
     """
 
     @staticmethod

@@ -28,7 +28,7 @@ GRPC_VERSION: str
 
 class FencingServiceStub:
     """Configures and tests fence devices, and takes the confirmations of operators. GetRecovery and WatchRecovery report
-    the status, in `Recovery.fencing`. Needs the feature `fencing`.
+    the status, in `Recovery.fencing`.
     """
 
     @_typing.overload
@@ -64,7 +64,7 @@ class FencingServiceStub:
 @_typing.type_check_only
 class FencingServiceAsyncStub(FencingServiceStub):
     """Configures and tests fence devices, and takes the confirmations of operators. GetRecovery and WatchRecovery report
-    the status, in `Recovery.fencing`. Needs the feature `fencing`.
+    the status, in `Recovery.fencing`.
     """
 
     def __init__(self, channel: _aio.Channel) -> None: ...
@@ -96,7 +96,7 @@ class FencingServiceAsyncStub(FencingServiceStub):
 
 class FencingServiceServicer(metaclass=_abc_1.ABCMeta):
     """Configures and tests fence devices, and takes the confirmations of operators. GetRecovery and WatchRecovery report
-    the status, in `Recovery.fencing`. Needs the feature `fencing`.
+    the status, in `Recovery.fencing`.
     """
 
     @_abc_1.abstractmethod

@@ -483,7 +483,7 @@ class LeaveRequest(_message.Message):
     """True to go ahead even if the remaining nodes lose quorum."""
     boot_count: _builtins.int
     """The `boot_count` of the agent that is to leave, from AdminService.GetAgent; 0 for any. With it, a retry does not stop a
-    later agent of that node. Agents before 0.4.0 ignore it.
+    later agent of that node.
     """
     def __init__(
         self,

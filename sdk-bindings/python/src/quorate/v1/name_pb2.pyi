@@ -616,7 +616,7 @@ class NameSnapshot(_message.Message):
     more: _builtins.bool
     """Whether more messages of the same snapshot follow."""
     first: _builtins.bool
-    """True in the first message of a snapshot. Agents before 0.4.0 do not set it."""
+    """True in the first message of a snapshot."""
     @_builtins.property
     def bindings(self) -> _containers.RepeatedCompositeFieldContainer[Global___Binding]:
         """The bindings."""

@@ -448,21 +448,19 @@ class Service(_message.Message):
     """
     stop_main_only: _builtins.bool
     """True to send `stop_signal` only to the main process of a program or task. Its other processes get the signal when the main
-    process has ended. Needs the feature `daemon-options`.
+    process has ended.
     """
     fencing: Global___Fencing.ValueType
-    """Whether a failover needs proof that the instance has ended. Needs the feature `fencing`."""
+    """Whether a failover needs proof that the instance has ended."""
     fence_on_stop_failure: _builtins.bool
     """True to have a device fence a member on which the instance fails to stop, after all other instances have moved.
     Needs FENCING_REQUIRED.
     """
     probe: _builtins.bool
-    """False to start a resource agent or a systemd unit without looking for it on all members first. Needs the feature
-    `fencing`.
-    """
+    """False to start a resource agent or a systemd unit without looking for it on all members first."""
     pacemaker_commands: _builtins.bool
     """True to give a resource agent stand-ins for Pacemaker's commands, such as `crm_attribute`. An agent with `promoted`
-    always has them. Needs the feature `roles`.
+    always has them.
     """
     @_builtins.property
     def program(self) -> Global___Program:
@@ -504,7 +502,7 @@ class Service(_message.Message):
     def grace(self) -> _duration_pb2.Duration:
         """Time for which an instance continues to run without quorum, in case quorum returns; 500 ms if unset. `grace` and
         `loss_timeout` together may be at most 1 h, or 4 s with `ticket`: another node waits that long before it starts the
-        instance. More than 4 s needs the feature `fencing`.
+        instance.
         """
 
     @_builtins.property
@@ -547,19 +545,19 @@ class Service(_message.Message):
     def secrets(self) -> _containers.ScalarMap[_builtins.str, _builtins.str]:
         """Files that hold secrets, by the names of environment variables or, for a resource agent, of parameters: at most 16 absolute
         paths. The agent reads them on its own node at each start of an instance; a file has at most 16 KiB of UTF-8, and its last line
-        end is removed. Defining secrets needs the right to define services for root. Needs the feature `daemon-options`.
+        end is removed. Defining secrets needs the right to define services for root.
         """
 
     @_builtins.property
     def monitor_timeout(self) -> _duration_pb2.Duration:
         """Maximum duration of the `monitor` action of a resource agent: 10 ms to 1 h; from its metadata if unset. Also limits
-        `score`, `follow` and `is_promoted` of a role, which have 10 s if it is unset. Needs the feature `daemon-options`.
+        `score`, `follow` and `is_promoted` of a role, which have 10 s if it is unset.
         """
 
     @_builtins.property
     def promoted(self) -> Global___Promotion:
         """Promotes some of the instances, such as the primary of a replicated database; none if unset. Only for programs and
-        resource agents. Needs the feature `roles`.
+        resource agents.
         """
 
     def __init__(

@@ -81,8 +81,8 @@ class RoleServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def SetAttribute(self, request, context):
-        """Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry. Needs the
-        feature `roles`. Only the cluster writes names that begin with `quorate-nodes-`, `quorate-primary-` or
+        """Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry.
+        Only the cluster writes names that begin with `quorate-nodes-`, `quorate-primary-` or
         `quorate-in-sync-`.
 
         Errors: BAD_REQUEST, NODE_NOT_FOUND (with `until_reboot`, the node must be a member), LIMIT_REACHED (all attributes

@@ -50,8 +50,8 @@ class RoleServiceStub:
     Errors: QUORUM_LOST, STOPPING.
     """
     SetAttribute: _grpc.UnaryUnaryMultiCallable[_role_pb2.SetAttributeRequest, _role_pb2.SetAttributeResponse]
-    """Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry. Needs the
-    feature `roles`. Only the cluster writes names that begin with `quorate-nodes-`, `quorate-primary-` or
+    """Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry.
+    Only the cluster writes names that begin with `quorate-nodes-`, `quorate-primary-` or
     `quorate-in-sync-`.
 
     Errors: BAD_REQUEST, NODE_NOT_FOUND (with `until_reboot`, the node must be a member), LIMIT_REACHED (all attributes
@@ -80,8 +80,8 @@ class RoleServiceAsyncStub(RoleServiceStub):
     Errors: QUORUM_LOST, STOPPING.
     """
     SetAttribute: _aio.UnaryUnaryMultiCallable[_role_pb2.SetAttributeRequest, _role_pb2.SetAttributeResponse]  # type: ignore[assignment]
-    """Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry. Needs the
-    feature `roles`. Only the cluster writes names that begin with `quorate-nodes-`, `quorate-primary-` or
+    """Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry.
+    Only the cluster writes names that begin with `quorate-nodes-`, `quorate-primary-` or
     `quorate-in-sync-`.
 
     Errors: BAD_REQUEST, NODE_NOT_FOUND (with `until_reboot`, the node must be a member), LIMIT_REACHED (all attributes
@@ -125,8 +125,8 @@ class RoleServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _role_pb2.SetAttributeRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_role_pb2.SetAttributeResponse, _abc.Awaitable[_role_pb2.SetAttributeResponse]]:
-        """Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry. Needs the
-        feature `roles`. Only the cluster writes names that begin with `quorate-nodes-`, `quorate-primary-` or
+        """Sets or deletes an attribute. Blocks until a majority of the voters has stored it on disk. Safe to retry.
+        Only the cluster writes names that begin with `quorate-nodes-`, `quorate-primary-` or
         `quorate-in-sync-`.
 
         Errors: BAD_REQUEST, NODE_NOT_FOUND (with `until_reboot`, the node must be a member), LIMIT_REACHED (all attributes

@@ -161,7 +161,7 @@ class ValueEdit(_message.Message):
     """True to delete the value."""
     @_builtins.property
     def put_leased(self) -> Global___LeasedValue:
-        """Sets the value, and attaches it to a lease. Agents before 0.4.0 refuse the request with BAD_REQUEST."""
+        """Sets the value, and attaches it to a lease."""
 
     def __init__(
         self,
@@ -222,7 +222,7 @@ class GetValueRequest(_message.Message):
     consistency: _name_pb2.Consistency.ValueType
     """Required consistency of the response."""
     revision: _builtins.int
-    """Revision at which to read; 0 for the current one. `header.revision` confirms it: agents before 0.4.0 ignore this field."""
+    """Revision at which to read; 0 for the current one."""
     require_quorum: _builtins.bool
     """True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so."""
     def __init__(
@@ -305,8 +305,7 @@ class PutValueRequest(_message.Message):
     def period(self) -> _duration_pb2.Duration:
         """Replaces each condition `older_than`: the value does not exist, or was last changed in another period of this length.
         Periods count from 1970 in UTC, by the clocks of the leaders. For clocks that differ, a period begins a tenth early
-        (30 s at most), and the last change must be a tenth of a period old (1 min at most). A cluster without the feature
-        `value-history` applies `older_than` instead.
+        (30 s at most), and the last change must be a tenth of a period old (1 min at most).
         """
 
     @_builtins.property
@@ -347,7 +346,7 @@ class PutValueResponse(_message.Message):
     modified_revision: _builtins.int
     """Revision of this change."""
     lease_id: _builtins.int
-    """Lease of the value; 0 for none. Agents before 0.4.0 ignore `lease_id` and `ttl`, and return 0."""
+    """Lease of the value; 0 for none."""
     @_builtins.property
     def header(self) -> _common_pb2.ResponseHeader:
         """Cluster state that this response reflects."""
@@ -541,7 +540,7 @@ class ListValuesRequest(_message.Message):
     page_token: _builtins.str
     """`next_page_token` of the previous page; empty for the first page."""
     revision: _builtins.int
-    """Revision at which to read; 0 for the current one. `header.revision` confirms it: agents before 0.4.0 ignore this field."""
+    """Revision at which to read; 0 for the current one."""
     start_path: _builtins.str
     """First path of the range, in the order of UTF-8 bytes; empty for no lower bound. It narrows `prefix`."""
     end_path: _builtins.str
@@ -622,7 +621,7 @@ class WatchValuesRequest(_message.Message):
     values.
     """
     exact: _builtins.bool
-    """True to watch only the path that equals `prefix`. Agents before 0.4.0 ignore this field."""
+    """True to watch only the path that equals `prefix`."""
     with_previous: _builtins.bool
     """True to get the previous value with each change."""
     after_revision: _builtins.int
@@ -726,7 +725,7 @@ class ValueSnapshot(_message.Message):
     more: _builtins.bool
     """Whether more messages of the same snapshot follow."""
     first: _builtins.bool
-    """True in the first message of a snapshot. Agents before 0.4.0 do not set it."""
+    """True in the first message of a snapshot."""
     @_builtins.property
     def values(self) -> _containers.RepeatedCompositeFieldContainer[Global___Value]:
         """The values."""

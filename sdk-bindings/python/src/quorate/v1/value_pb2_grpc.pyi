@@ -35,7 +35,7 @@ class ValueServiceStub:
     responses of this service, `ResponseHeader.revision` is the revision of the values.
 
     The cluster keeps superseded versions for an hour, within 32 MiB or half the size of all values, whichever is more.
-    Older revisions are compacted. History, leases and ranges need the feature `value-history`.
+    Older revisions are compacted.
 
     Changes need quorum. Any agent accepts them and forwards them to the leader. During a change of leader, they may wait
     up to 3 s; then they fail with QUORUM_LOST.
@@ -136,7 +136,7 @@ class ValueServiceAsyncStub(ValueServiceStub):
     responses of this service, `ResponseHeader.revision` is the revision of the values.
 
     The cluster keeps superseded versions for an hour, within 32 MiB or half the size of all values, whichever is more.
-    Older revisions are compacted. History, leases and ranges need the feature `value-history`.
+    Older revisions are compacted.
 
     Changes need quorum. Any agent accepts them and forwards them to the leader. During a change of leader, they may wait
     up to 3 s; then they fail with QUORUM_LOST.
@@ -233,7 +233,7 @@ class ValueServiceServicer(metaclass=_abc_1.ABCMeta):
     responses of this service, `ResponseHeader.revision` is the revision of the values.
 
     The cluster keeps superseded versions for an hour, within 32 MiB or half the size of all values, whichever is more.
-    Older revisions are compacted. History, leases and ranges need the feature `value-history`.
+    Older revisions are compacted.
 
     Changes need quorum. Any agent accepts them and forwards them to the leader. During a change of leader, they may wait
     up to 3 s; then they fail with QUORUM_LOST.

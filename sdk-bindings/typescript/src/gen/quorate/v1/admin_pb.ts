@@ -277,7 +277,7 @@ export const GetAgentResponseSchema: GenMessage<GetAgentResponse> = /*@__PURE__*
  */
 export type Agent = Message<"quorate.v1.Agent"> & {
   /**
-   * Version of the program, such as "0.1.0".
+   * Version of the program, such as "0.5.0".
    *
    * @generated from field: string version = 1;
    */
@@ -619,15 +619,15 @@ export type BackupResponse = Message<"quorate.v1.BackupResponse"> & {
   totalBytes: bigint;
 
   /**
-   * Revision of the durable values in the backup; 0 from agents before 0.4.0.
+   * Revision of the durable values in the backup.
    *
    * @generated from field: uint64 values_revision = 4;
    */
   valuesRevision: bigint;
 
   /**
-   * Revision of the keys of etcd's clients in the backup; 0 from agents before 0.4.0. Of two stale backups of one
-   * cluster, the newer one has no lower revision.
+   * Revision of the keys of etcd's clients in the backup. Of two stale backups of one cluster, the newer one has no
+   * lower revision.
    *
    * @generated from field: uint64 etcd_revision = 5;
    */
@@ -718,7 +718,7 @@ export type RestoreResponse = Message<"quorate.v1.RestoreResponse"> & {
   recordCount: number;
 
   /**
-   * Version of the program that made the backup, such as "0.1.0".
+   * Version of the program that made the backup, such as "0.5.0".
    *
    * @generated from field: string program_version = 6;
    */
@@ -732,7 +732,7 @@ export type RestoreResponse = Message<"quorate.v1.RestoreResponse"> & {
   valueCount: bigint;
 
   /**
-   * True if the existing durable values stay as they are: the backup is of a release before 0.4.0, and has no values.
+   * True if the existing durable values stay as they are: the backup has format 1 or 2, and no values.
    *
    * @generated from field: bool values_kept = 8;
    */

@@ -280,7 +280,7 @@ export const ImportEtcdKeysResponseSchema: GenMessage<ImportEtcdKeysResponse> = 
 /**
  * Reads and imports the keys that programs store through the etcd listener. The keys are separate from durable values,
  * and have their own revisions: in the responses of this service, `ResponseHeader.revision` is the revision of the keys.
- * The service works also at agents without that listener. It needs the feature `etcd-keys`.
+ * The service works also at agents without that listener.
  *
  * @generated from service quorate.v1.EtcdService
  */

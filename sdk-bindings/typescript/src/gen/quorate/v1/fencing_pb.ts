@@ -761,7 +761,7 @@ export const FenceProofKindSchema: GenEnum<FenceProofKind> = /*@__PURE__*/
 
 /**
  * Configures and tests fence devices, and takes the confirmations of operators. GetRecovery and WatchRecovery report
- * the status, in `Recovery.fencing`. Needs the feature `fencing`.
+ * the status, in `Recovery.fencing`.
  *
  * @generated from service quorate.v1.FencingService
  */

@@ -456,7 +456,7 @@ export type LeaveRequest = Message<"quorate.v1.LeaveRequest"> & {
 
   /**
    * The `boot_count` of the agent that is to leave, from AdminService.GetAgent; 0 for any. With it, a retry does not stop a
-   * later agent of that node. Agents before 0.4.0 ignore it.
+   * later agent of that node.
    *
    * @generated from field: uint64 boot_count = 2;
    */

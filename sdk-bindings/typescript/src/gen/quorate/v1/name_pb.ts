@@ -579,7 +579,7 @@ export type NameSnapshot = Message<"quorate.v1.NameSnapshot"> & {
   more: boolean;
 
   /**
-   * True in the first message of a snapshot. Agents before 0.4.0 do not set it.
+   * True in the first message of a snapshot.
    *
    * @generated from field: bool first = 4;
    */

@@ -134,7 +134,7 @@ export type Service = Message<"quorate.v1.Service"> & {
   /**
    * Time for which an instance continues to run without quorum, in case quorum returns; 500 ms if unset. `grace` and
    * `loss_timeout` together may be at most 1 h, or 4 s with `ticket`: another node waits that long before it starts the
-   * instance. More than 4 s needs the feature `fencing`.
+   * instance.
    *
    * @generated from field: google.protobuf.Duration grace = 12;
    */
@@ -237,7 +237,7 @@ export type Service = Message<"quorate.v1.Service"> & {
   /**
    * Files that hold secrets, by the names of environment variables or, for a resource agent, of parameters: at most 16 absolute
    * paths. The agent reads them on its own node at each start of an instance; a file has at most 16 KiB of UTF-8, and its last line
-   * end is removed. Defining secrets needs the right to define services for root. Needs the feature `daemon-options`.
+   * end is removed. Defining secrets needs the right to define services for root.
    *
    * @generated from field: map<string, string> secrets = 27;
    */
@@ -245,7 +245,7 @@ export type Service = Message<"quorate.v1.Service"> & {
 
   /**
    * True to send `stop_signal` only to the main process of a program or task. Its other processes get the signal when the main
-   * process has ended. Needs the feature `daemon-options`.
+   * process has ended.
    *
    * @generated from field: bool stop_main_only = 28;
    */
@@ -253,14 +253,14 @@ export type Service = Message<"quorate.v1.Service"> & {
 
   /**
    * Maximum duration of the `monitor` action of a resource agent: 10 ms to 1 h; from its metadata if unset. Also limits
-   * `score`, `follow` and `is_promoted` of a role, which have 10 s if it is unset. Needs the feature `daemon-options`.
+   * `score`, `follow` and `is_promoted` of a role, which have 10 s if it is unset.
    *
    * @generated from field: google.protobuf.Duration monitor_timeout = 29;
    */
   monitorTimeout?: Duration | undefined;
 
   /**
-   * Whether a failover needs proof that the instance has ended. Needs the feature `fencing`.
+   * Whether a failover needs proof that the instance has ended.
    *
    * @generated from field: quorate.v1.Fencing fencing = 30;
    */
@@ -275,8 +275,7 @@ export type Service = Message<"quorate.v1.Service"> & {
   fenceOnStopFailure: boolean;
 
   /**
-   * False to start a resource agent or a systemd unit without looking for it on all members first. Needs the feature
-   * `fencing`.
+   * False to start a resource agent or a systemd unit without looking for it on all members first.
    *
    * @generated from field: optional bool probe = 32;
    */
@@ -284,7 +283,7 @@ export type Service = Message<"quorate.v1.Service"> & {
 
   /**
    * Promotes some of the instances, such as the primary of a replicated database; none if unset. Only for programs and
-   * resource agents. Needs the feature `roles`.
+   * resource agents.
    *
    * @generated from field: quorate.v1.Promotion promoted = 33;
    */
@@ -292,7 +291,7 @@ export type Service = Message<"quorate.v1.Service"> & {
 
   /**
    * True to give a resource agent stand-ins for Pacemaker's commands, such as `crm_attribute`. An agent with `promoted`
-   * always has them. Needs the feature `roles`.
+   * always has them.
    *
    * @generated from field: bool pacemaker_commands = 34;
    */

@@ -203,7 +203,7 @@ export type ValueEdit = Message<"quorate.v1.ValueEdit"> & {
     case: "delete";
   } | {
     /**
-     * Sets the value, and attaches it to a lease. Agents before 0.4.0 refuse the request with BAD_REQUEST.
+     * Sets the value, and attaches it to a lease.
      *
      * @generated from field: quorate.v1.LeasedValue put_leased = 4;
      */
@@ -268,7 +268,7 @@ export type GetValueRequest = Message<"quorate.v1.GetValueRequest"> & {
   consistency: Consistency;
 
   /**
-   * Revision at which to read; 0 for the current one. `header.revision` confirms it: agents before 0.4.0 ignore this field.
+   * Revision at which to read; 0 for the current one.
    *
    * @generated from field: uint64 revision = 3;
    */
@@ -368,8 +368,7 @@ export type PutValueRequest = Message<"quorate.v1.PutValueRequest"> & {
   /**
    * Replaces each condition `older_than`: the value does not exist, or was last changed in another period of this length.
    * Periods count from 1970 in UTC, by the clocks of the leaders. For clocks that differ, a period begins a tenth early
-   * (30 s at most), and the last change must be a tenth of a period old (1 min at most). A cluster without the feature
-   * `value-history` applies `older_than` instead.
+   * (30 s at most), and the last change must be a tenth of a period old (1 min at most).
    *
    * @generated from field: google.protobuf.Duration period = 7;
    */
@@ -412,7 +411,7 @@ export type PutValueResponse = Message<"quorate.v1.PutValueResponse"> & {
   modifiedRevision: bigint;
 
   /**
-   * Lease of the value; 0 for none. Agents before 0.4.0 ignore `lease_id` and `ttl`, and return 0.
+   * Lease of the value; 0 for none.
    *
    * @generated from field: uint64 lease_id = 3;
    */
@@ -624,7 +623,7 @@ export type ListValuesRequest = Message<"quorate.v1.ListValuesRequest"> & {
   pageToken: string;
 
   /**
-   * Revision at which to read; 0 for the current one. `header.revision` confirms it: agents before 0.4.0 ignore this field.
+   * Revision at which to read; 0 for the current one.
    *
    * @generated from field: uint64 revision = 6;
    */
@@ -716,7 +715,7 @@ export type WatchValuesRequest = Message<"quorate.v1.WatchValuesRequest"> & {
   cursor: string;
 
   /**
-   * True to watch only the path that equals `prefix`. Agents before 0.4.0 ignore this field.
+   * True to watch only the path that equals `prefix`.
    *
    * @generated from field: bool exact = 3;
    */
@@ -855,7 +854,7 @@ export type ValueSnapshot = Message<"quorate.v1.ValueSnapshot"> & {
   more: boolean;
 
   /**
-   * True in the first message of a snapshot. Agents before 0.4.0 do not set it.
+   * True in the first message of a snapshot.
    *
    * @generated from field: bool first = 4;
    */
@@ -1329,7 +1328,7 @@ export const RevokeLeaseResponseSchema: GenMessage<RevokeLeaseResponse> = /*@__P
  * responses of this service, `ResponseHeader.revision` is the revision of the values.
  *
  * The cluster keeps superseded versions for an hour, within 32 MiB or half the size of all values, whichever is more.
- * Older revisions are compacted. History, leases and ranges need the feature `value-history`.
+ * Older revisions are compacted.
  *
  * Changes need quorum. Any agent accepts them and forwards them to the leader. During a change of leader, they may wait
  * up to 3 s; then they fail with QUORUM_LOST.
