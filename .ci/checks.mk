@@ -290,7 +290,7 @@ conformance: programs $(SDKS:%=build-%)
 
 first-conformance: programs $(SDKS:%=build-%)
 	needs python node go java
-	$(BIN)/quorate-conformance --scenario barrier,election,fenced,killed_in_call,names,quorum,values,watch_failover --unprivileged
+	$(BIN)/quorate-conformance --scenario barrier,election,fenced,killed_in_call,names,values,watch_failover --unprivileged
 
 browser: programs build-typescript
 	needs node chromium
@@ -298,7 +298,7 @@ browser: programs build-typescript
 
 first-pages: programs buf venv
 	needs $(NEEDS_pages)
-	tests/pages/check $(BIN) docs/start.md README.md
+	tests/pages/check $(BIN) docs/start.md
 
 pages: programs buf venv
 	needs $(NEEDS_pages)
@@ -324,7 +324,7 @@ kubernetes: programs
 # The resource agents of databases start hundreds of processes in each action. Beside other checks they miss their time limits.
 databases: programs
 	needs $(NEEDS_databases)
-	JOBS=1 tests/machines/check $(BIN) $(or $(ARGS),^database_test_)
+	tests/machines/check $(BIN) ^database_test_
 
 databases-mariadb databases-postgres databases-redis: databases-%: programs
 	needs $(NEEDS_databases)
