@@ -37,11 +37,13 @@ impl Node {
     #[must_use]
     pub fn wanted_features(&self) -> Features {
         let used = self.features_used();
-        if used.contains(self.settings.profile.features) {
+        let own = self.settings.profile.features.without(Features::never_used(self.settings.seat.is_some()));
+        if used.contains(own) {
             return used;
         }
-        let supported = self.member_features().into_iter().map(|(_, features)| features);
-        used | supported.reduce(Features::intersection).unwrap_or_default()
+        let members = self.member_features();
+        let common = members.iter().fold(own, |common, (_, supported)| common.intersection(*supported));
+        if members.is_empty() { used } else { used | common }
     }
 
     /// Returns the members of the view, each with its ability to represent this cluster in a cluster of clusters.

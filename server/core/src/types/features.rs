@@ -42,6 +42,13 @@ impl Features {
         FEATURE_NAMES.into_iter().fold(Self::default(), |all, (feature, _)| all | feature)
     }
 
+    /// The features that a cluster does not start. A cluster of clusters has no duties, so with `fencing` its successor would
+    /// wait for proofs that nobody records.
+    #[must_use]
+    pub fn never_used(has_sites: bool) -> Self {
+        if has_sites { Self::FENCING } else { Self::default() }
+    }
+
     /// The feature of this name, if this release has it.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {

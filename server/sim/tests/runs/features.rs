@@ -100,6 +100,15 @@ fn g2_feature_starts_by_itself_when_the_last_member_supports_it() {
 }
 
 #[test]
+fn cluster_of_clusters_starts_all_features_but_fencing() {
+    let mut world = with_voters(1, 3, S / 1000, run::tune_seats);
+    world.enable_sites();
+    world.start_all();
+    expect(&mut world, "G2", S * 60, |world| world.uses_features(0, Features::known().without(Features::FENCING)));
+    assert!(!world.uses_features(0, Features::FENCING));
+}
+
+#[test]
 fn g3_old_host_that_returns_while_the_feature_starts_stays_out() {
     let mut races = 0;
     for pause in 0..40 {

@@ -17,10 +17,11 @@ impl Caller {
     /// # Errors
     /// [`ApiError::TooOld`], and those of [`Self::request_leader`].
     pub async fn require_features(&self, needed: Features) -> Result<(), ApiError> {
-        if Features(self.features.load(Ordering::Relaxed)).contains(Features::known() | needed) {
+        let settled = Features(self.features.load(Ordering::Relaxed)) | Features::never_used(self.info.level > 0);
+        if settled.contains(Features::known() | needed) {
             return Ok(());
         }
-        Box::pin(self.catch_up_on_features(needed)).await
+        Box::pin(self.catch_up_on_features(needed.without(settled))).await
     }
 
     /// Checks that the members support these features, and changes nothing.
