@@ -1,4 +1,4 @@
-//! What users can observe in a scenario: the processes and resources on the machines, and the answers of the primary.
+//! The observations of a scenario: the processes and resources on the machines, and the answers of the primary.
 
 use quorate_core::{
     recovery::{

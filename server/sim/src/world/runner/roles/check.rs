@@ -73,9 +73,9 @@ impl World {
         let has_replica = self.replica_process(host).is_some();
         let is_orderly = within >= role.service.stop_timeout && role.ready && !role.is_stopping && has_replica;
         let is_cluster_wide = self.roles.is_calm && self.roles.max_count == 1;
-        // A dependent that has neither started nor stopped does not hold the role.
+        // A dependent that can neither start nor stop does not hold the role. Only scenarios have such a dependent.
         let depends = |other: usize, process: &Process| {
-            (process.ready || !process.has_failed_stop)
+            (self.script.is_none() || process.ready || !process.has_failed_stop)
                 && process.service.requires.contains(&role.slot.service)
                 && (is_cluster_wide || other == host && is_beside_role(&process.service))
         };
