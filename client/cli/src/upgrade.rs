@@ -198,7 +198,8 @@ mod tests {
                 ..<_>::default()
             })
         };
-        assert_eq!(obstacle("0.3.0").unwrap(), "n1 cannot go from 0.3.0 to 0.5.0: upgrade all nodes to 0.4.0 first");
+        let advice = "n1 cannot go from 0.3.0 to 0.5.0: upgrade all nodes to 0.4.0 first";
+        assert_eq!(obstacle("0.3.0").as_deref(), Some(advice));
         assert_eq!(["0.4.1", "0.5.0", "0.6.0", ""].map(obstacle), [None, None, None, None]);
     }
 }
