@@ -71,10 +71,10 @@ endif
 
 ifndef ALONE
 # Cargo locks its target folder.
-clippy: | programs
-core: | clippy
+core: | programs
 bare-core: | core
 doc-tests: | bare-core
+clippy: | doc-tests
 # Packing rebuilds the SDK's folder.
 $(SDKS:%=conformance-%): conformance-%: | package-%
 browser: | package-typescript
