@@ -33,7 +33,7 @@ example-%: build ## Runs tests/examples/NAME: ip-failover, postgres or sites-pos
 ##@ Check
 
 verify: ## The test command: linters, schema, tests, simulation, SDKs, stored data
-	@.ci/checks '-j3 sources' '-j2 rust' '-j3 clusters' databases
+	@.ci/checks '-j3 sources' tests '-j3 clusters' '-j2 databases simulation'
 
 verify-slow: ## All groups of further tests (hours); `make groups` lists them
 	@.ci/checks $(call checks,$$(foreach group,$$(GROUPS),$$(GROUP_$$(group))))

@@ -34,7 +34,6 @@ MAKEFLAGS += --always-make --no-builtin-rules
 
 sources: programs clippy bare-core doc-tests format version mutant-patches fuzz-lock licences shell workflows api stubs scripts \
   $(SDKS:%=sdk-%) core requirements
-rust: tests simulation
 clusters: machines first-pages first-conformance stored interface
 tools: buf venv node-modules
 
@@ -321,7 +320,7 @@ kubernetes: programs
 	needs root python openssl kube-apiserver kubectl coredns
 	tests/kubernetes/check $(BIN)
 
-# The resource agents of databases start hundreds of processes in each action. Beside other checks they miss their time limits.
+# The resource agents of databases start hundreds of processes in each action. Beside other clusters they miss their time limits.
 databases: programs
 	needs $(NEEDS_databases)
 	tests/machines/check $(BIN) ^database_test_
