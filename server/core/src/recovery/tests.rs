@@ -89,7 +89,8 @@ fn identity(name: &NodeName) -> Identity {
 
 /// Returns the layer of a node that has just started.
 fn new_recovery(name: &NodeName) -> Recovery {
-    Recovery::new(&Settings::new("test", identity(name), vec![]))
+    // Nothing records duties here. The simulator's scenarios have them.
+    Recovery { has_duties: false, ..Recovery::new(&Settings::new("test", identity(name), vec![])) }
 }
 
 impl Cluster {
