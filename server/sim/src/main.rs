@@ -27,6 +27,9 @@ struct Args {
     /// Run the set of seeds and sizes that every check of the project goes through.
     #[arg(long, conflicts_with_all = ["seed", "seeds", "from", "least", "most", "faults", "eager", "quorum", "services", "sites", "nested", "roles"])]
     checked: bool,
+    /// Run only the seeds of that set that have the size and the kind that the other flags give.
+    #[arg(long, conflicts_with_all = ["seed", "seeds", "from", "checked", "values"])]
+    checked_only: bool,
     /// How many seeds to run.
     #[arg(long, default_value_t = 1000)]
     seeds: u64,
@@ -97,6 +100,9 @@ fn main() -> ExitCode {
             }
         }
         None if args.checked => campaign(&checked_runs(), &args),
+        None if args.checked_only => {
+            campaign(&checked_runs().into_iter().filter(|(_, kind)| *kind == config).collect::<Vec<_>>(), &args)
+        }
         None => {
             let seeds = args.from..args.from + args.seeds;
             campaign(&seeds.map(|seed| (seed, config)).collect::<Vec<_>>(), &args)
