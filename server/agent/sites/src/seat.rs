@@ -170,8 +170,7 @@ pub(super) async fn run(
 
 /// Returns the features that all agents of the site support, since any of them may hold the next seat.
 async fn shared_features(site: &Handle, own: Features) -> Result<Features, HandleError> {
-    let members = site.inspect(|node| node.member_features()).await?;
-    Ok(members.into_iter().map(|(_, features)| features).fold(own, Features::intersection))
+    site.inspect(move |node| node.common_features(own)).await
 }
 
 /// Ends the leadership when the site's features differ from `announced`, which the seat announced. The next seat announces

@@ -33,17 +33,21 @@ impl Node {
         self.map_profiles(|profile| profile.features)
     }
 
+    /// Those of `own` that all members support.
+    #[must_use]
+    pub fn common_features(&self, own: Features) -> Features {
+        self.member_features().into_iter().map(|(_, supported)| supported).fold(own, Features::intersection)
+    }
+
     /// The features that the cluster uses, and those that it starts because all members support them (G2).
     #[must_use]
     pub fn wanted_features(&self) -> Features {
         let used = self.features_used();
         let own = self.settings.profile.features.without(Features::never_used(self.settings.seat.is_some()));
-        if used.contains(own) {
+        if used.contains(own) || self.integration.members().next().is_none() {
             return used;
         }
-        let members = self.member_features();
-        let common = members.iter().fold(own, |common, (_, supported)| common.intersection(*supported));
-        if members.is_empty() { used } else { used | common }
+        used | self.common_features(own)
     }
 
     /// Returns the members of the view, each with its ability to represent this cluster in a cluster of clusters.
