@@ -139,6 +139,9 @@ impl Checkers {
             self.coordination.positions.insert(host, (origin, revision));
             return self.coordination.on_snapshot(origin, revision, hosts[host].site.is_some());
         };
+        if let Some(early) = changes.iter().find(|change| change.revision > revision) {
+            return self.fail(time, "E1", format!("n{host} tells of {early:?}, but only {revision:?} is committed"));
+        }
         let mut by_revision: BTreeMap<Revision, Vec<StateChange>> = BTreeMap::new();
         for change in changes.iter() {
             by_revision.entry(change.revision).or_default().push(change.clone());
