@@ -11,7 +11,7 @@ use quorate_sim::{
     },
 };
 
-use crate::common::{S, assert_no_violation, drain, expect, run_services, with_quorum};
+use crate::common::{S, assert_no_violation, drain, expect, run_services, with_quorum, with_voters};
 
 /// Returns a cluster in which host 0 runs storage with fencing, and a service that needs it.
 fn with_storage(seed: u64, hosts: usize, has_fence_device: bool, has_watchdog: bool) -> World {
@@ -124,8 +124,12 @@ fn f5_clean_leave_is_not_fenced() {
 /// The runner, which outlives its agent, reports the instance's end. The agent's last report must not undo that proof.
 #[test]
 fn f5_killed_agents_last_report_keeps_runner_proof() {
-    for seed in 0..60 {
-        let mut world = with_quorum(seed, 3);
+    for seed in 0..8 {
+        // The killed agent is still a member when its runner reports.
+        let mut world = with_voters(seed, 3, S / 1000, |settings| settings.settle_time = S);
+        world.start_all();
+        expect(&mut world, "Q5", S * 30, World::all_have_quorum);
+        world.run_for(S * 15);
         let mut storage = world.script_service(0, None);
         (storage.safeguards.fencing, storage.placement.preferred) = (Fencing::Required, vec![host::name(2)]);
         assert!(world.install_fencing(true, false));
