@@ -8,7 +8,7 @@ use std::{
     time::Instant,
 };
 
-use clap::Parser;
+use clap::{CommandFactory, Parser, error::ErrorKind};
 use quorate_sim::{
     check::{CoordinationCoverage, RecoveryCoverage},
     run::{Outcome, RunConfig, checked_runs, random},
@@ -101,7 +101,13 @@ fn main() -> ExitCode {
         }
         None if args.checked => campaign(&checked_runs(), &args),
         None if args.checked_only => {
-            campaign(&checked_runs().into_iter().filter(|(_, kind)| *kind == config).collect::<Vec<_>>(), &args)
+            let runs: Vec<_> = checked_runs().into_iter().filter(|(_, kind)| *kind == config).collect();
+            if runs.is_empty() {
+                Args::command()
+                    .error(ErrorKind::InvalidValue, "the checked set has no run of this size and kind")
+                    .exit();
+            }
+            campaign(&runs, &args)
         }
         None => {
             let seeds = args.from..args.from + args.seeds;

@@ -3,8 +3,9 @@
 use quorate_core::types::service::{Fencing, Safeguards};
 use quorate_sim::{
     fault::Fault,
-    host,
+    host::{self, Tune},
     rng::Rng,
+    run,
     world::{
         DeviceFault::{Fails, Hangs, IgnoresOff},
         World,
@@ -124,9 +125,10 @@ fn f5_clean_leave_is_not_fenced() {
 /// The runner, which outlives its agent, reports the instance's end. The agent's last report must not undo that proof.
 #[test]
 fn f5_killed_agents_last_report_keeps_runner_proof() {
-    for seed in 0..8 {
-        // The killed agent is still a member when its runner reports.
-        let mut world = with_voters(seed, 3, S / 1000, |settings| settings.settle_time = S);
+    // With a long `settle_time`, the killed agent is certain to be a member still when its runner reports.
+    let slow: Tune = |settings| settings.settle_time = S;
+    for seed in 0..68 {
+        let mut world = with_voters(seed, 3, S / 1000, if seed < 60 { run::tune } else { slow });
         world.start_all();
         expect(&mut world, "Q5", S * 30, World::all_have_quorum);
         world.run_for(S * 15);
