@@ -206,10 +206,30 @@ fn suspend_keeps_invariants() {
 
 #[test]
 #[ignore = "slow"]
-fn larger_bounds() {
+fn large_crash_during_two_partitions() {
     check(Bounds { ticks: 2, partitions: 2, crashes: 1, ..SHORT }, vec![quorum_without_primary(), quorum_of_all()]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn large_two_partitions_with_two_views() {
     check(Bounds { ticks: 2, partitions: 2, incarnation: 3, ..SHORT }, vec![quorum_of_all()]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn large_crash_during_partition_with_two_views() {
     check(Bounds { ticks: 2, partitions: 1, crashes: 1, incarnation: 3, ..SHORT }, vec![quorum_of_all()]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn large_suspend_during_partition() {
     check(Bounds { partitions: 1, suspends: 1, ..SHORT }, vec![quorum_without_primary()]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn large_partition_with_late_heartbeat_and_messages() {
     check(Bounds { ticks: 2, partitions: 1, late: 1, stalls: 1, ..SHORT }, vec![quorum_without_primary()]);
 }

@@ -175,13 +175,36 @@ fn sides_merge_despite_phase_timeout() {
     check(Initial::Partitioned, bounds, sides_merge());
 }
 
+fn one_crash() -> Bounds {
+    Bounds { crashes: 1, incarnation: 3, ..Bounds::default() }
+}
+
 #[test]
 #[ignore = "slow"]
-fn larger_bounds() {
-    let one_crash = Bounds { crashes: 1, incarnation: 3, ..Bounds::default() };
-    check(Initial::Formed, one_crash, all_rejoin());
-    check(Initial::Formed, Bounds { timeouts: 1, incarnation: 2, ..one_crash }, two_continue());
+fn large_crash_and_return() {
+    check(Initial::Formed, one_crash(), all_rejoin());
+}
+
+#[test]
+#[ignore = "slow"]
+fn large_crash_with_a_timeout() {
+    check(Initial::Formed, Bounds { timeouts: 1, incarnation: 2, ..one_crash() }, two_continue());
+}
+
+#[test]
+#[ignore = "slow"]
+fn large_split_and_merge() {
     check(Initial::Formed, Bounds { splits: 1, incarnation: 3, ..Bounds::default() }, sides_merge());
-    check(Initial::Partitioned, one_crash, sides_merge());
-    check(Initial::Formed, Bounds { late: 1, incarnation: 2, ..one_crash }, two_continue());
+}
+
+#[test]
+#[ignore = "slow"]
+fn large_crash_during_a_merge() {
+    check(Initial::Partitioned, one_crash(), sides_merge());
+}
+
+#[test]
+#[ignore = "slow"]
+fn large_crash_with_a_late_report() {
+    check(Initial::Formed, Bounds { late: 1, incarnation: 2, ..one_crash() }, two_continue());
 }
