@@ -91,6 +91,12 @@ impl Client {
         self.unary(request, |a, r| async move { a.access().renew_certificate(r).await }).await
     }
 
+    /// Enables keys that the restore of another cluster's backup has brought. Repeated when needed. Reasons: `BAD_REQUEST`.
+    pub async fn enable_access_keys(&self, key_ids: &[&str]) -> Result<v1::EnableAccessKeysResponse, Error> {
+        let request = v1::EnableAccessKeysRequest { key_ids: key_ids.iter().map(|&id| id.to_owned()).collect() };
+        self.unary(request, |a, r| async move { a.access().enable_access_keys(r).await }).await
+    }
+
     /// Revokes a key. Repeated when needed. Reasons: `CLUSTER_STATE` when this client would lose `root`.
     pub async fn revoke_access_key(&self, key_id: &str) -> Result<v1::RevokeAccessKeyResponse, Error> {
         let request = v1::RevokeAccessKeyRequest { key_id: key_id.to_owned() };

@@ -842,9 +842,12 @@ pub struct AccessKey {
     /// The account that the key identifies.
     #[prost(string, tag = "2")]
     pub account: ::prost::alloc::string::String,
-    /// When the key expires, by the clock of the agent that is called.
+    /// When the key expires, by the clock of the agent that is called; unset while it is disabled.
     #[prost(message, optional, tag = "3")]
     pub expire_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// True if the key came from the backup of another cluster, and nobody has enabled it since.
+    #[prost(bool, tag = "4")]
+    pub disabled: bool,
 }
 /// Request of GetCaller.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1055,6 +1058,23 @@ pub struct RenewCertificateResponse {
     /// The certificate (PEM).
     #[prost(string, tag = "3")]
     pub certificate: ::prost::alloc::string::String,
+}
+/// Request of EnableAccessKeys.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EnableAccessKeysRequest {
+    /// The keys, at least one.
+    #[prost(string, repeated, tag = "1")]
+    pub key_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// Response of EnableAccessKeys.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct EnableAccessKeysResponse {
+    /// Cluster state this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// The keys after the call, in the order of the request.
+    #[prost(message, repeated, tag = "2")]
+    pub keys: ::prost::alloc::vec::Vec<AccessKey>,
 }
 /// Request of RevokeAccessKey.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1543,7 +1563,7 @@ pub mod access_service_client {
         /// lifetime again; before that its end stays. The caller must show that certificate, or have `root`.
         ///
         /// Blocks until a majority of the voters has stored a new end. Safe to retry. Errors: those of CreateCertificate;
-        /// BAD_KEY if the key was revoked; ACCESS_DENIED.
+        /// BAD_KEY if the key was revoked or is disabled; ACCESS_DENIED.
         pub async fn renew_certificate(
             &mut self,
             request: impl tonic::IntoRequest<super::RenewCertificateRequest>,
@@ -1566,6 +1586,34 @@ pub mod access_service_client {
             let mut req = request.into_request();
             req.extensions_mut()
                 .insert(GrpcMethod::new("quorate.v1.AccessService", "RenewCertificate"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Enables keys that the restore of another cluster's backup has brought. Each gets its whole lifetime again. A key that is
+        /// not disabled stays as it is. Safe to retry.
+        ///
+        /// Errors: BAD_REQUEST (no key is named, or one does not exist), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
+        pub async fn enable_access_keys(
+            &mut self,
+            request: impl tonic::IntoRequest<super::EnableAccessKeysRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::EnableAccessKeysResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.AccessService/EnableAccessKeys",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.AccessService", "EnableAccessKeys"));
             self.inner.unary(req, path, codec).await
         }
         /// Revokes an access key. Streams that were opened with it end. Safe to retry.
@@ -1748,12 +1796,23 @@ pub mod access_service_server {
         /// lifetime again; before that its end stays. The caller must show that certificate, or have `root`.
         ///
         /// Blocks until a majority of the voters has stored a new end. Safe to retry. Errors: those of CreateCertificate;
-        /// BAD_KEY if the key was revoked; ACCESS_DENIED.
+        /// BAD_KEY if the key was revoked or is disabled; ACCESS_DENIED.
         async fn renew_certificate(
             &self,
             request: tonic::Request<super::RenewCertificateRequest>,
         ) -> std::result::Result<
             tonic::Response<super::RenewCertificateResponse>,
+            tonic::Status,
+        >;
+        /// Enables keys that the restore of another cluster's backup has brought. Each gets its whole lifetime again. A key that is
+        /// not disabled stays as it is. Safe to retry.
+        ///
+        /// Errors: BAD_REQUEST (no key is named, or one does not exist), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
+        async fn enable_access_keys(
+            &self,
+            request: tonic::Request<super::EnableAccessKeysRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::EnableAccessKeysResponse>,
             tonic::Status,
         >;
         /// Revokes an access key. Streams that were opened with it end. Safe to retry.
@@ -2265,6 +2324,52 @@ pub mod access_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RenewCertificateSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.AccessService/EnableAccessKeys" => {
+                    #[allow(non_camel_case_types)]
+                    struct EnableAccessKeysSvc<T: AccessService>(pub Arc<T>);
+                    impl<
+                        T: AccessService,
+                    > tonic::server::UnaryService<super::EnableAccessKeysRequest>
+                    for EnableAccessKeysSvc<T> {
+                        type Response = super::EnableAccessKeysResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::EnableAccessKeysRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AccessService>::enable_access_keys(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = EnableAccessKeysSvc(inner);
                         let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -19205,6 +19310,10 @@ pub struct RestoreResponse {
     /// such keys, or the backup has their leases. These clients may still run, and the restore takes their locks away.
     #[prost(bool, tag = "11")]
     pub has_etcd_clients: bool,
+    /// Number of access keys that the backup of another cluster brings. They are disabled, since they may have been revoked after the
+    /// backup: see AccessService.EnableAccessKeys.
+    #[prost(uint32, tag = "12")]
+    pub disabled_key_count: u32,
 }
 /// Generated client implementations.
 pub mod admin_service_client {

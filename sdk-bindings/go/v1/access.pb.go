@@ -452,8 +452,10 @@ type AccessKey struct {
 	KeyId string `protobuf:"bytes,1,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
 	// The account that the key identifies.
 	Account string `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`
-	// When the key expires, by the clock of the agent that is called.
-	ExpireTime    *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
+	// When the key expires, by the clock of the agent that is called; unset while it is disabled.
+	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
+	// True if the key came from the backup of another cluster, and nobody has enabled it since.
+	Disabled      bool `protobuf:"varint,4,opt,name=disabled,proto3" json:"disabled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -507,6 +509,13 @@ func (x *AccessKey) GetExpireTime() *timestamppb.Timestamp {
 		return x.ExpireTime
 	}
 	return nil
+}
+
+func (x *AccessKey) GetDisabled() bool {
+	if x != nil {
+		return x.Disabled
+	}
+	return false
 }
 
 // Request of GetCaller.
@@ -1598,6 +1607,107 @@ func (x *RenewCertificateResponse) GetCertificate() string {
 	return ""
 }
 
+// Request of EnableAccessKeys.
+type EnableAccessKeysRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The keys, at least one.
+	KeyIds        []string `protobuf:"bytes,1,rep,name=key_ids,json=keyIds,proto3" json:"key_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EnableAccessKeysRequest) Reset() {
+	*x = EnableAccessKeysRequest{}
+	mi := &file_quorate_v1_access_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EnableAccessKeysRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EnableAccessKeysRequest) ProtoMessage() {}
+
+func (x *EnableAccessKeysRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_access_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EnableAccessKeysRequest.ProtoReflect.Descriptor instead.
+func (*EnableAccessKeysRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_access_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *EnableAccessKeysRequest) GetKeyIds() []string {
+	if x != nil {
+		return x.KeyIds
+	}
+	return nil
+}
+
+// Response of EnableAccessKeys.
+type EnableAccessKeysResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Cluster state this response reflects.
+	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// The keys after the call, in the order of the request.
+	Keys          []*AccessKey `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EnableAccessKeysResponse) Reset() {
+	*x = EnableAccessKeysResponse{}
+	mi := &file_quorate_v1_access_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EnableAccessKeysResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EnableAccessKeysResponse) ProtoMessage() {}
+
+func (x *EnableAccessKeysResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_access_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EnableAccessKeysResponse.ProtoReflect.Descriptor instead.
+func (*EnableAccessKeysResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_access_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *EnableAccessKeysResponse) GetHeader() *ResponseHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *EnableAccessKeysResponse) GetKeys() []*AccessKey {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
 // Request of RevokeAccessKey.
 type RevokeAccessKeyRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1609,7 +1719,7 @@ type RevokeAccessKeyRequest struct {
 
 func (x *RevokeAccessKeyRequest) Reset() {
 	*x = RevokeAccessKeyRequest{}
-	mi := &file_quorate_v1_access_proto_msgTypes[23]
+	mi := &file_quorate_v1_access_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1621,7 +1731,7 @@ func (x *RevokeAccessKeyRequest) String() string {
 func (*RevokeAccessKeyRequest) ProtoMessage() {}
 
 func (x *RevokeAccessKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_access_proto_msgTypes[23]
+	mi := &file_quorate_v1_access_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1634,7 +1744,7 @@ func (x *RevokeAccessKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeAccessKeyRequest.ProtoReflect.Descriptor instead.
 func (*RevokeAccessKeyRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_access_proto_rawDescGZIP(), []int{23}
+	return file_quorate_v1_access_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RevokeAccessKeyRequest) GetKeyId() string {
@@ -1657,7 +1767,7 @@ type RevokeAccessKeyResponse struct {
 
 func (x *RevokeAccessKeyResponse) Reset() {
 	*x = RevokeAccessKeyResponse{}
-	mi := &file_quorate_v1_access_proto_msgTypes[24]
+	mi := &file_quorate_v1_access_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1669,7 +1779,7 @@ func (x *RevokeAccessKeyResponse) String() string {
 func (*RevokeAccessKeyResponse) ProtoMessage() {}
 
 func (x *RevokeAccessKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_access_proto_msgTypes[24]
+	mi := &file_quorate_v1_access_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1682,7 +1792,7 @@ func (x *RevokeAccessKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeAccessKeyResponse.ProtoReflect.Descriptor instead.
 func (*RevokeAccessKeyResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_access_proto_rawDescGZIP(), []int{24}
+	return file_quorate_v1_access_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RevokeAccessKeyResponse) GetHeader() *ResponseHeader {
@@ -1708,7 +1818,7 @@ type GetAccessReportRequest struct {
 
 func (x *GetAccessReportRequest) Reset() {
 	*x = GetAccessReportRequest{}
-	mi := &file_quorate_v1_access_proto_msgTypes[25]
+	mi := &file_quorate_v1_access_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1720,7 +1830,7 @@ func (x *GetAccessReportRequest) String() string {
 func (*GetAccessReportRequest) ProtoMessage() {}
 
 func (x *GetAccessReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_access_proto_msgTypes[25]
+	mi := &file_quorate_v1_access_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1733,7 +1843,7 @@ func (x *GetAccessReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessReportRequest.ProtoReflect.Descriptor instead.
 func (*GetAccessReportRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_access_proto_rawDescGZIP(), []int{25}
+	return file_quorate_v1_access_proto_rawDescGZIP(), []int{27}
 }
 
 // Response of GetAccessReport.
@@ -1757,7 +1867,7 @@ type GetAccessReportResponse struct {
 
 func (x *GetAccessReportResponse) Reset() {
 	*x = GetAccessReportResponse{}
-	mi := &file_quorate_v1_access_proto_msgTypes[26]
+	mi := &file_quorate_v1_access_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1769,7 +1879,7 @@ func (x *GetAccessReportResponse) String() string {
 func (*GetAccessReportResponse) ProtoMessage() {}
 
 func (x *GetAccessReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_access_proto_msgTypes[26]
+	mi := &file_quorate_v1_access_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1782,7 +1892,7 @@ func (x *GetAccessReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessReportResponse.ProtoReflect.Descriptor instead.
 func (*GetAccessReportResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_access_proto_rawDescGZIP(), []int{26}
+	return file_quorate_v1_access_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GetAccessReportResponse) GetHeader() *ResponseHeader {
@@ -1846,7 +1956,7 @@ type RefusedCalls struct {
 
 func (x *RefusedCalls) Reset() {
 	*x = RefusedCalls{}
-	mi := &file_quorate_v1_access_proto_msgTypes[27]
+	mi := &file_quorate_v1_access_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1858,7 +1968,7 @@ func (x *RefusedCalls) String() string {
 func (*RefusedCalls) ProtoMessage() {}
 
 func (x *RefusedCalls) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_access_proto_msgTypes[27]
+	mi := &file_quorate_v1_access_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1871,7 +1981,7 @@ func (x *RefusedCalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefusedCalls.ProtoReflect.Descriptor instead.
 func (*RefusedCalls) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_access_proto_rawDescGZIP(), []int{27}
+	return file_quorate_v1_access_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RefusedCalls) GetCaller() *Caller {
@@ -1924,7 +2034,7 @@ type ExplainAccessRequest struct {
 
 func (x *ExplainAccessRequest) Reset() {
 	*x = ExplainAccessRequest{}
-	mi := &file_quorate_v1_access_proto_msgTypes[28]
+	mi := &file_quorate_v1_access_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1936,7 +2046,7 @@ func (x *ExplainAccessRequest) String() string {
 func (*ExplainAccessRequest) ProtoMessage() {}
 
 func (x *ExplainAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_access_proto_msgTypes[28]
+	mi := &file_quorate_v1_access_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1949,7 +2059,7 @@ func (x *ExplainAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainAccessRequest.ProtoReflect.Descriptor instead.
 func (*ExplainAccessRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_access_proto_rawDescGZIP(), []int{28}
+	return file_quorate_v1_access_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ExplainAccessRequest) GetAccount() string {
@@ -1988,7 +2098,7 @@ type ExplainAccessResponse struct {
 
 func (x *ExplainAccessResponse) Reset() {
 	*x = ExplainAccessResponse{}
-	mi := &file_quorate_v1_access_proto_msgTypes[29]
+	mi := &file_quorate_v1_access_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2000,7 +2110,7 @@ func (x *ExplainAccessResponse) String() string {
 func (*ExplainAccessResponse) ProtoMessage() {}
 
 func (x *ExplainAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_access_proto_msgTypes[29]
+	mi := &file_quorate_v1_access_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2013,7 +2123,7 @@ func (x *ExplainAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainAccessResponse.ProtoReflect.Descriptor instead.
 func (*ExplainAccessResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_access_proto_rawDescGZIP(), []int{29}
+	return file_quorate_v1_access_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ExplainAccessResponse) GetHeader() *ResponseHeader {
@@ -2064,12 +2174,13 @@ const file_quorate_v1_access_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x14\n" +
 	"\x05group\x18\x03 \x01(\tR\x05group\x12/\n" +
-	"\x06others\x18\x04 \x01(\x0e2\x17.quorate.v1.SpaceAccessR\x06others\"y\n" +
+	"\x06others\x18\x04 \x01(\x0e2\x17.quorate.v1.SpaceAccessR\x06others\"\x95\x01\n" +
 	"\tAccessKey\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12;\n" +
 	"\vexpire_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"expireTime\"\x12\n" +
+	"expireTime\x12\x1a\n" +
+	"\bdisabled\x18\x04 \x01(\bR\bdisabled\"\x12\n" +
 	"\x10GetCallerRequest\"\xde\x02\n" +
 	"\x11GetCallerResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12*\n" +
@@ -2136,7 +2247,12 @@ const file_quorate_v1_access_proto_rawDesc = "" +
 	"\x18RenewCertificateResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12'\n" +
 	"\x03key\x18\x02 \x01(\v2\x15.quorate.v1.AccessKeyR\x03key\x12 \n" +
-	"\vcertificate\x18\x03 \x01(\tR\vcertificate\"/\n" +
+	"\vcertificate\x18\x03 \x01(\tR\vcertificate\"2\n" +
+	"\x17EnableAccessKeysRequest\x12\x17\n" +
+	"\akey_ids\x18\x01 \x03(\tR\x06keyIds\"y\n" +
+	"\x18EnableAccessKeysResponse\x122\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12)\n" +
+	"\x04keys\x18\x02 \x03(\v2\x15.quorate.v1.AccessKeyR\x04keys\"/\n" +
 	"\x16RevokeAccessKeyRequest\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\"g\n" +
 	"\x17RevokeAccessKeyResponse\x122\n" +
@@ -2175,7 +2291,7 @@ const file_quorate_v1_access_proto_rawDesc = "" +
 	"\x18SPACE_ACCESS_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14SPACE_ACCESS_NOTHING\x10\x01\x12\x14\n" +
 	"\x10SPACE_ACCESS_SEE\x10\x02\x12\x14\n" +
-	"\x10SPACE_ACCESS_USE\x10\x032\xf4\b\n" +
+	"\x10SPACE_ACCESS_USE\x10\x032\xd9\t\n" +
 	"\rAccessService\x12N\n" +
 	"\tGetCaller\x12\x1c.quorate.v1.GetCallerRequest\x1a\x1d.quorate.v1.GetCallerResponse\"\x04\xe8\xe0\x18\x01\x12N\n" +
 	"\tGetAccess\x12\x1c.quorate.v1.GetAccessRequest\x1a\x1d.quorate.v1.GetAccessResponse\"\x04\xe8\xe0\x18\b\x12c\n" +
@@ -2185,7 +2301,8 @@ const file_quorate_v1_access_proto_rawDesc = "" +
 	"\x11ConfirmAccessMode\x12$.quorate.v1.ConfirmAccessModeRequest\x1a%.quorate.v1.ConfirmAccessModeResponse\"\x04\xe8\xe0\x18\b\x12`\n" +
 	"\x0fCreateAccessKey\x12\".quorate.v1.CreateAccessKeyRequest\x1a#.quorate.v1.CreateAccessKeyResponse\"\x04\xe8\xe0\x18\b\x12f\n" +
 	"\x11CreateCertificate\x12$.quorate.v1.CreateCertificateRequest\x1a%.quorate.v1.CreateCertificateResponse\"\x04\xe8\xe0\x18\b\x12c\n" +
-	"\x10RenewCertificate\x12#.quorate.v1.RenewCertificateRequest\x1a$.quorate.v1.RenewCertificateResponse\"\x04\xe8\xe0\x18\x01\x12`\n" +
+	"\x10RenewCertificate\x12#.quorate.v1.RenewCertificateRequest\x1a$.quorate.v1.RenewCertificateResponse\"\x04\xe8\xe0\x18\x01\x12c\n" +
+	"\x10EnableAccessKeys\x12#.quorate.v1.EnableAccessKeysRequest\x1a$.quorate.v1.EnableAccessKeysResponse\"\x04\xe8\xe0\x18\b\x12`\n" +
 	"\x0fRevokeAccessKey\x12\".quorate.v1.RevokeAccessKeyRequest\x1a#.quorate.v1.RevokeAccessKeyResponse\"\x04\xe8\xe0\x18\b\x12`\n" +
 	"\x0fGetAccessReport\x12\".quorate.v1.GetAccessReportRequest\x1a#.quorate.v1.GetAccessReportResponse\"\x04\xe8\xe0\x18\b\x12Z\n" +
 	"\rExplainAccess\x12 .quorate.v1.ExplainAccessRequest\x1a!.quorate.v1.ExplainAccessResponse\"\x04\xe8\xe0\x18\bB~\n" +
@@ -2206,7 +2323,7 @@ func file_quorate_v1_access_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_access_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_quorate_v1_access_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_quorate_v1_access_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_quorate_v1_access_proto_goTypes = []any{
 	(AccessMode)(0),                   // 0: quorate.v1.AccessMode
 	(SpaceAccess)(0),                  // 1: quorate.v1.SpaceAccess
@@ -2233,89 +2350,95 @@ var file_quorate_v1_access_proto_goTypes = []any{
 	(*CreateCertificateResponse)(nil), // 22: quorate.v1.CreateCertificateResponse
 	(*RenewCertificateRequest)(nil),   // 23: quorate.v1.RenewCertificateRequest
 	(*RenewCertificateResponse)(nil),  // 24: quorate.v1.RenewCertificateResponse
-	(*RevokeAccessKeyRequest)(nil),    // 25: quorate.v1.RevokeAccessKeyRequest
-	(*RevokeAccessKeyResponse)(nil),   // 26: quorate.v1.RevokeAccessKeyResponse
-	(*GetAccessReportRequest)(nil),    // 27: quorate.v1.GetAccessReportRequest
-	(*GetAccessReportResponse)(nil),   // 28: quorate.v1.GetAccessReportResponse
-	(*RefusedCalls)(nil),              // 29: quorate.v1.RefusedCalls
-	(*ExplainAccessRequest)(nil),      // 30: quorate.v1.ExplainAccessRequest
-	(*ExplainAccessResponse)(nil),     // 31: quorate.v1.ExplainAccessResponse
-	(*timestamppb.Timestamp)(nil),     // 32: google.protobuf.Timestamp
-	(*ResponseHeader)(nil),            // 33: quorate.v1.ResponseHeader
-	(*Caller)(nil),                    // 34: quorate.v1.Caller
-	(*durationpb.Duration)(nil),       // 35: google.protobuf.Duration
+	(*EnableAccessKeysRequest)(nil),   // 25: quorate.v1.EnableAccessKeysRequest
+	(*EnableAccessKeysResponse)(nil),  // 26: quorate.v1.EnableAccessKeysResponse
+	(*RevokeAccessKeyRequest)(nil),    // 27: quorate.v1.RevokeAccessKeyRequest
+	(*RevokeAccessKeyResponse)(nil),   // 28: quorate.v1.RevokeAccessKeyResponse
+	(*GetAccessReportRequest)(nil),    // 29: quorate.v1.GetAccessReportRequest
+	(*GetAccessReportResponse)(nil),   // 30: quorate.v1.GetAccessReportResponse
+	(*RefusedCalls)(nil),              // 31: quorate.v1.RefusedCalls
+	(*ExplainAccessRequest)(nil),      // 32: quorate.v1.ExplainAccessRequest
+	(*ExplainAccessResponse)(nil),     // 33: quorate.v1.ExplainAccessResponse
+	(*timestamppb.Timestamp)(nil),     // 34: google.protobuf.Timestamp
+	(*ResponseHeader)(nil),            // 35: quorate.v1.ResponseHeader
+	(*Caller)(nil),                    // 36: quorate.v1.Caller
+	(*durationpb.Duration)(nil),       // 37: google.protobuf.Duration
 }
 var file_quorate_v1_access_proto_depIdxs = []int32{
 	3,  // 0: quorate.v1.AccessRules.accounts:type_name -> quorate.v1.Account
 	5,  // 1: quorate.v1.AccessRules.spaces:type_name -> quorate.v1.Space
 	4,  // 2: quorate.v1.Account.limits:type_name -> quorate.v1.AccountLimits
 	1,  // 3: quorate.v1.Space.others:type_name -> quorate.v1.SpaceAccess
-	32, // 4: quorate.v1.AccessKey.expire_time:type_name -> google.protobuf.Timestamp
-	33, // 5: quorate.v1.GetCallerResponse.header:type_name -> quorate.v1.ResponseHeader
-	34, // 6: quorate.v1.GetCallerResponse.caller:type_name -> quorate.v1.Caller
+	34, // 4: quorate.v1.AccessKey.expire_time:type_name -> google.protobuf.Timestamp
+	35, // 5: quorate.v1.GetCallerResponse.header:type_name -> quorate.v1.ResponseHeader
+	36, // 6: quorate.v1.GetCallerResponse.caller:type_name -> quorate.v1.Caller
 	0,  // 7: quorate.v1.GetCallerResponse.mode:type_name -> quorate.v1.AccessMode
-	32, // 8: quorate.v1.GetCallerResponse.trial_end_time:type_name -> google.protobuf.Timestamp
-	32, // 9: quorate.v1.GetCallerResponse.expire_time:type_name -> google.protobuf.Timestamp
-	33, // 10: quorate.v1.GetAccessResponse.header:type_name -> quorate.v1.ResponseHeader
+	34, // 8: quorate.v1.GetCallerResponse.trial_end_time:type_name -> google.protobuf.Timestamp
+	34, // 9: quorate.v1.GetCallerResponse.expire_time:type_name -> google.protobuf.Timestamp
+	35, // 10: quorate.v1.GetAccessResponse.header:type_name -> quorate.v1.ResponseHeader
 	0,  // 11: quorate.v1.GetAccessResponse.mode:type_name -> quorate.v1.AccessMode
-	32, // 12: quorate.v1.GetAccessResponse.trial_end_time:type_name -> google.protobuf.Timestamp
+	34, // 12: quorate.v1.GetAccessResponse.trial_end_time:type_name -> google.protobuf.Timestamp
 	2,  // 13: quorate.v1.GetAccessResponse.rules:type_name -> quorate.v1.AccessRules
 	6,  // 14: quorate.v1.GetAccessResponse.keys:type_name -> quorate.v1.AccessKey
 	2,  // 15: quorate.v1.ApplyAccessRulesRequest.rules:type_name -> quorate.v1.AccessRules
-	33, // 16: quorate.v1.ApplyAccessRulesResponse.header:type_name -> quorate.v1.ResponseHeader
+	35, // 16: quorate.v1.ApplyAccessRulesResponse.header:type_name -> quorate.v1.ResponseHeader
 	5,  // 17: quorate.v1.SetSpaceRequest.space:type_name -> quorate.v1.Space
-	33, // 18: quorate.v1.SetSpaceResponse.header:type_name -> quorate.v1.ResponseHeader
+	35, // 18: quorate.v1.SetSpaceResponse.header:type_name -> quorate.v1.ResponseHeader
 	0,  // 19: quorate.v1.SetAccessModeRequest.mode:type_name -> quorate.v1.AccessMode
-	35, // 20: quorate.v1.SetAccessModeRequest.trial:type_name -> google.protobuf.Duration
-	33, // 21: quorate.v1.SetAccessModeResponse.header:type_name -> quorate.v1.ResponseHeader
+	37, // 20: quorate.v1.SetAccessModeRequest.trial:type_name -> google.protobuf.Duration
+	35, // 21: quorate.v1.SetAccessModeResponse.header:type_name -> quorate.v1.ResponseHeader
 	0,  // 22: quorate.v1.SetAccessModeResponse.mode:type_name -> quorate.v1.AccessMode
-	32, // 23: quorate.v1.SetAccessModeResponse.trial_end_time:type_name -> google.protobuf.Timestamp
-	33, // 24: quorate.v1.ConfirmAccessModeResponse.header:type_name -> quorate.v1.ResponseHeader
-	35, // 25: quorate.v1.CreateAccessKeyRequest.ttl:type_name -> google.protobuf.Duration
-	33, // 26: quorate.v1.CreateAccessKeyResponse.header:type_name -> quorate.v1.ResponseHeader
+	34, // 23: quorate.v1.SetAccessModeResponse.trial_end_time:type_name -> google.protobuf.Timestamp
+	35, // 24: quorate.v1.ConfirmAccessModeResponse.header:type_name -> quorate.v1.ResponseHeader
+	37, // 25: quorate.v1.CreateAccessKeyRequest.ttl:type_name -> google.protobuf.Duration
+	35, // 26: quorate.v1.CreateAccessKeyResponse.header:type_name -> quorate.v1.ResponseHeader
 	6,  // 27: quorate.v1.CreateAccessKeyResponse.key:type_name -> quorate.v1.AccessKey
-	35, // 28: quorate.v1.CreateCertificateRequest.ttl:type_name -> google.protobuf.Duration
-	33, // 29: quorate.v1.CreateCertificateResponse.header:type_name -> quorate.v1.ResponseHeader
+	37, // 28: quorate.v1.CreateCertificateRequest.ttl:type_name -> google.protobuf.Duration
+	35, // 29: quorate.v1.CreateCertificateResponse.header:type_name -> quorate.v1.ResponseHeader
 	6,  // 30: quorate.v1.CreateCertificateResponse.key:type_name -> quorate.v1.AccessKey
-	33, // 31: quorate.v1.RenewCertificateResponse.header:type_name -> quorate.v1.ResponseHeader
+	35, // 31: quorate.v1.RenewCertificateResponse.header:type_name -> quorate.v1.ResponseHeader
 	6,  // 32: quorate.v1.RenewCertificateResponse.key:type_name -> quorate.v1.AccessKey
-	33, // 33: quorate.v1.RevokeAccessKeyResponse.header:type_name -> quorate.v1.ResponseHeader
-	33, // 34: quorate.v1.GetAccessReportResponse.header:type_name -> quorate.v1.ResponseHeader
-	29, // 35: quorate.v1.GetAccessReportResponse.refused:type_name -> quorate.v1.RefusedCalls
-	2,  // 36: quorate.v1.GetAccessReportResponse.draft:type_name -> quorate.v1.AccessRules
-	32, // 37: quorate.v1.GetAccessReportResponse.since_time:type_name -> google.protobuf.Timestamp
-	34, // 38: quorate.v1.RefusedCalls.caller:type_name -> quorate.v1.Caller
-	32, // 39: quorate.v1.RefusedCalls.last_time:type_name -> google.protobuf.Timestamp
-	33, // 40: quorate.v1.ExplainAccessResponse.header:type_name -> quorate.v1.ResponseHeader
-	7,  // 41: quorate.v1.AccessService.GetCaller:input_type -> quorate.v1.GetCallerRequest
-	9,  // 42: quorate.v1.AccessService.GetAccess:input_type -> quorate.v1.GetAccessRequest
-	11, // 43: quorate.v1.AccessService.ApplyAccessRules:input_type -> quorate.v1.ApplyAccessRulesRequest
-	13, // 44: quorate.v1.AccessService.SetSpace:input_type -> quorate.v1.SetSpaceRequest
-	15, // 45: quorate.v1.AccessService.SetAccessMode:input_type -> quorate.v1.SetAccessModeRequest
-	17, // 46: quorate.v1.AccessService.ConfirmAccessMode:input_type -> quorate.v1.ConfirmAccessModeRequest
-	19, // 47: quorate.v1.AccessService.CreateAccessKey:input_type -> quorate.v1.CreateAccessKeyRequest
-	21, // 48: quorate.v1.AccessService.CreateCertificate:input_type -> quorate.v1.CreateCertificateRequest
-	23, // 49: quorate.v1.AccessService.RenewCertificate:input_type -> quorate.v1.RenewCertificateRequest
-	25, // 50: quorate.v1.AccessService.RevokeAccessKey:input_type -> quorate.v1.RevokeAccessKeyRequest
-	27, // 51: quorate.v1.AccessService.GetAccessReport:input_type -> quorate.v1.GetAccessReportRequest
-	30, // 52: quorate.v1.AccessService.ExplainAccess:input_type -> quorate.v1.ExplainAccessRequest
-	8,  // 53: quorate.v1.AccessService.GetCaller:output_type -> quorate.v1.GetCallerResponse
-	10, // 54: quorate.v1.AccessService.GetAccess:output_type -> quorate.v1.GetAccessResponse
-	12, // 55: quorate.v1.AccessService.ApplyAccessRules:output_type -> quorate.v1.ApplyAccessRulesResponse
-	14, // 56: quorate.v1.AccessService.SetSpace:output_type -> quorate.v1.SetSpaceResponse
-	16, // 57: quorate.v1.AccessService.SetAccessMode:output_type -> quorate.v1.SetAccessModeResponse
-	18, // 58: quorate.v1.AccessService.ConfirmAccessMode:output_type -> quorate.v1.ConfirmAccessModeResponse
-	20, // 59: quorate.v1.AccessService.CreateAccessKey:output_type -> quorate.v1.CreateAccessKeyResponse
-	22, // 60: quorate.v1.AccessService.CreateCertificate:output_type -> quorate.v1.CreateCertificateResponse
-	24, // 61: quorate.v1.AccessService.RenewCertificate:output_type -> quorate.v1.RenewCertificateResponse
-	26, // 62: quorate.v1.AccessService.RevokeAccessKey:output_type -> quorate.v1.RevokeAccessKeyResponse
-	28, // 63: quorate.v1.AccessService.GetAccessReport:output_type -> quorate.v1.GetAccessReportResponse
-	31, // 64: quorate.v1.AccessService.ExplainAccess:output_type -> quorate.v1.ExplainAccessResponse
-	53, // [53:65] is the sub-list for method output_type
-	41, // [41:53] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	35, // 33: quorate.v1.EnableAccessKeysResponse.header:type_name -> quorate.v1.ResponseHeader
+	6,  // 34: quorate.v1.EnableAccessKeysResponse.keys:type_name -> quorate.v1.AccessKey
+	35, // 35: quorate.v1.RevokeAccessKeyResponse.header:type_name -> quorate.v1.ResponseHeader
+	35, // 36: quorate.v1.GetAccessReportResponse.header:type_name -> quorate.v1.ResponseHeader
+	31, // 37: quorate.v1.GetAccessReportResponse.refused:type_name -> quorate.v1.RefusedCalls
+	2,  // 38: quorate.v1.GetAccessReportResponse.draft:type_name -> quorate.v1.AccessRules
+	34, // 39: quorate.v1.GetAccessReportResponse.since_time:type_name -> google.protobuf.Timestamp
+	36, // 40: quorate.v1.RefusedCalls.caller:type_name -> quorate.v1.Caller
+	34, // 41: quorate.v1.RefusedCalls.last_time:type_name -> google.protobuf.Timestamp
+	35, // 42: quorate.v1.ExplainAccessResponse.header:type_name -> quorate.v1.ResponseHeader
+	7,  // 43: quorate.v1.AccessService.GetCaller:input_type -> quorate.v1.GetCallerRequest
+	9,  // 44: quorate.v1.AccessService.GetAccess:input_type -> quorate.v1.GetAccessRequest
+	11, // 45: quorate.v1.AccessService.ApplyAccessRules:input_type -> quorate.v1.ApplyAccessRulesRequest
+	13, // 46: quorate.v1.AccessService.SetSpace:input_type -> quorate.v1.SetSpaceRequest
+	15, // 47: quorate.v1.AccessService.SetAccessMode:input_type -> quorate.v1.SetAccessModeRequest
+	17, // 48: quorate.v1.AccessService.ConfirmAccessMode:input_type -> quorate.v1.ConfirmAccessModeRequest
+	19, // 49: quorate.v1.AccessService.CreateAccessKey:input_type -> quorate.v1.CreateAccessKeyRequest
+	21, // 50: quorate.v1.AccessService.CreateCertificate:input_type -> quorate.v1.CreateCertificateRequest
+	23, // 51: quorate.v1.AccessService.RenewCertificate:input_type -> quorate.v1.RenewCertificateRequest
+	25, // 52: quorate.v1.AccessService.EnableAccessKeys:input_type -> quorate.v1.EnableAccessKeysRequest
+	27, // 53: quorate.v1.AccessService.RevokeAccessKey:input_type -> quorate.v1.RevokeAccessKeyRequest
+	29, // 54: quorate.v1.AccessService.GetAccessReport:input_type -> quorate.v1.GetAccessReportRequest
+	32, // 55: quorate.v1.AccessService.ExplainAccess:input_type -> quorate.v1.ExplainAccessRequest
+	8,  // 56: quorate.v1.AccessService.GetCaller:output_type -> quorate.v1.GetCallerResponse
+	10, // 57: quorate.v1.AccessService.GetAccess:output_type -> quorate.v1.GetAccessResponse
+	12, // 58: quorate.v1.AccessService.ApplyAccessRules:output_type -> quorate.v1.ApplyAccessRulesResponse
+	14, // 59: quorate.v1.AccessService.SetSpace:output_type -> quorate.v1.SetSpaceResponse
+	16, // 60: quorate.v1.AccessService.SetAccessMode:output_type -> quorate.v1.SetAccessModeResponse
+	18, // 61: quorate.v1.AccessService.ConfirmAccessMode:output_type -> quorate.v1.ConfirmAccessModeResponse
+	20, // 62: quorate.v1.AccessService.CreateAccessKey:output_type -> quorate.v1.CreateAccessKeyResponse
+	22, // 63: quorate.v1.AccessService.CreateCertificate:output_type -> quorate.v1.CreateCertificateResponse
+	24, // 64: quorate.v1.AccessService.RenewCertificate:output_type -> quorate.v1.RenewCertificateResponse
+	26, // 65: quorate.v1.AccessService.EnableAccessKeys:output_type -> quorate.v1.EnableAccessKeysResponse
+	28, // 66: quorate.v1.AccessService.RevokeAccessKey:output_type -> quorate.v1.RevokeAccessKeyResponse
+	30, // 67: quorate.v1.AccessService.GetAccessReport:output_type -> quorate.v1.GetAccessReportResponse
+	33, // 68: quorate.v1.AccessService.ExplainAccess:output_type -> quorate.v1.ExplainAccessResponse
+	56, // [56:69] is the sub-list for method output_type
+	43, // [43:56] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_access_proto_init() }
@@ -2332,7 +2455,7 @@ func file_quorate_v1_access_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_access_proto_rawDesc), len(file_quorate_v1_access_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   30,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -30,6 +30,7 @@ const (
 	AccessService_CreateAccessKey_FullMethodName   = "/quorate.v1.AccessService/CreateAccessKey"
 	AccessService_CreateCertificate_FullMethodName = "/quorate.v1.AccessService/CreateCertificate"
 	AccessService_RenewCertificate_FullMethodName  = "/quorate.v1.AccessService/RenewCertificate"
+	AccessService_EnableAccessKeys_FullMethodName  = "/quorate.v1.AccessService/EnableAccessKeys"
 	AccessService_RevokeAccessKey_FullMethodName   = "/quorate.v1.AccessService/RevokeAccessKey"
 	AccessService_GetAccessReport_FullMethodName   = "/quorate.v1.AccessService/GetAccessReport"
 	AccessService_ExplainAccess_FullMethodName     = "/quorate.v1.AccessService/ExplainAccess"
@@ -84,8 +85,13 @@ type AccessServiceClient interface {
 	// lifetime again; before that its end stays. The caller must show that certificate, or have `root`.
 	//
 	// Blocks until a majority of the voters has stored a new end. Safe to retry. Errors: those of CreateCertificate;
-	// BAD_KEY if the key was revoked; ACCESS_DENIED.
+	// BAD_KEY if the key was revoked or is disabled; ACCESS_DENIED.
 	RenewCertificate(ctx context.Context, in *RenewCertificateRequest, opts ...grpc.CallOption) (*RenewCertificateResponse, error)
+	// Enables keys that the restore of another cluster's backup has brought. Each gets its whole lifetime again. A key that is
+	// not disabled stays as it is. Safe to retry.
+	//
+	// Errors: BAD_REQUEST (no key is named, or one does not exist), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
+	EnableAccessKeys(ctx context.Context, in *EnableAccessKeysRequest, opts ...grpc.CallOption) (*EnableAccessKeysResponse, error)
 	// Revokes an access key. Streams that were opened with it end. Safe to retry.
 	//
 	// Errors: CONFLICT, CLUSTER_STATE (the caller would lose `root`), QUORUM_LOST, OUTCOME_UNKNOWN.
@@ -197,6 +203,16 @@ func (c *accessServiceClient) RenewCertificate(ctx context.Context, in *RenewCer
 	return out, nil
 }
 
+func (c *accessServiceClient) EnableAccessKeys(ctx context.Context, in *EnableAccessKeysRequest, opts ...grpc.CallOption) (*EnableAccessKeysResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(EnableAccessKeysResponse)
+	err := c.cc.Invoke(ctx, AccessService_EnableAccessKeys_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *accessServiceClient) RevokeAccessKey(ctx context.Context, in *RevokeAccessKeyRequest, opts ...grpc.CallOption) (*RevokeAccessKeyResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RevokeAccessKeyResponse)
@@ -276,8 +292,13 @@ type AccessServiceServer interface {
 	// lifetime again; before that its end stays. The caller must show that certificate, or have `root`.
 	//
 	// Blocks until a majority of the voters has stored a new end. Safe to retry. Errors: those of CreateCertificate;
-	// BAD_KEY if the key was revoked; ACCESS_DENIED.
+	// BAD_KEY if the key was revoked or is disabled; ACCESS_DENIED.
 	RenewCertificate(context.Context, *RenewCertificateRequest) (*RenewCertificateResponse, error)
+	// Enables keys that the restore of another cluster's backup has brought. Each gets its whole lifetime again. A key that is
+	// not disabled stays as it is. Safe to retry.
+	//
+	// Errors: BAD_REQUEST (no key is named, or one does not exist), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
+	EnableAccessKeys(context.Context, *EnableAccessKeysRequest) (*EnableAccessKeysResponse, error)
 	// Revokes an access key. Streams that were opened with it end. Safe to retry.
 	//
 	// Errors: CONFLICT, CLUSTER_STATE (the caller would lose `root`), QUORUM_LOST, OUTCOME_UNKNOWN.
@@ -325,6 +346,9 @@ func (UnimplementedAccessServiceServer) CreateCertificate(context.Context, *Crea
 }
 func (UnimplementedAccessServiceServer) RenewCertificate(context.Context, *RenewCertificateRequest) (*RenewCertificateResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RenewCertificate not implemented")
+}
+func (UnimplementedAccessServiceServer) EnableAccessKeys(context.Context, *EnableAccessKeysRequest) (*EnableAccessKeysResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method EnableAccessKeys not implemented")
 }
 func (UnimplementedAccessServiceServer) RevokeAccessKey(context.Context, *RevokeAccessKeyRequest) (*RevokeAccessKeyResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RevokeAccessKey not implemented")
@@ -518,6 +542,24 @@ func _AccessService_RenewCertificate_Handler(srv interface{}, ctx context.Contex
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AccessService_EnableAccessKeys_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(EnableAccessKeysRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AccessServiceServer).EnableAccessKeys(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AccessService_EnableAccessKeys_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AccessServiceServer).EnableAccessKeys(ctx, req.(*EnableAccessKeysRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _AccessService_RevokeAccessKey_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(RevokeAccessKeyRequest)
 	if err := dec(in); err != nil {
@@ -614,6 +656,10 @@ var AccessService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RenewCertificate",
 			Handler:    _AccessService_RenewCertificate_Handler,
+		},
+		{
+			MethodName: "EnableAccessKeys",
+			Handler:    _AccessService_EnableAccessKeys_Handler,
 		},
 		{
 			MethodName: "RevokeAccessKey",

@@ -1234,8 +1234,11 @@ type RestoreResponse struct {
 	// True if the restore replaces keys that etcd's clients may use: an agent has that listener, the cluster has had
 	// such keys, or the backup has their leases. These clients may still run, and the restore takes their locks away.
 	HasEtcdClients bool `protobuf:"varint,11,opt,name=has_etcd_clients,json=hasEtcdClients,proto3" json:"has_etcd_clients,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Number of access keys that the backup of another cluster brings. They are disabled, since they may have been revoked after the
+	// backup: see AccessService.EnableAccessKeys.
+	DisabledKeyCount uint32 `protobuf:"varint,12,opt,name=disabled_key_count,json=disabledKeyCount,proto3" json:"disabled_key_count,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *RestoreResponse) Reset() {
@@ -1345,6 +1348,13 @@ func (x *RestoreResponse) GetHasEtcdClients() bool {
 	return false
 }
 
+func (x *RestoreResponse) GetDisabledKeyCount() uint32 {
+	if x != nil {
+		return x.DisabledKeyCount
+	}
+	return 0
+}
+
 var File_quorate_v1_admin_proto protoreflect.FileDescriptor
 
 const file_quorate_v1_admin_proto_rawDesc = "" +
@@ -1432,7 +1442,7 @@ const file_quorate_v1_admin_proto_rawDesc = "" +
 	"\x0eRestoreRequest\x12\x14\n" +
 	"\x05chunk\x18\x01 \x01(\fR\x05chunk\x12(\n" +
 	"\x10from_cluster_uid\x18\x02 \x01(\tR\x0efromClusterUid\x12\x17\n" +
-	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\xcc\x03\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\xfa\x03\n" +
 	"\x0fRestoreResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x127\n" +
 	"\tmade_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bmadeTime\x12\x1f\n" +
@@ -1448,7 +1458,8 @@ const file_quorate_v1_admin_proto_rawDesc = "" +
 	"\x14voter_policy_differs\x18\t \x01(\bR\x12voterPolicyDiffers\x12+\n" +
 	"\x11disabled_services\x18\n" +
 	" \x03(\tR\x10disabledServices\x12(\n" +
-	"\x10has_etcd_clients\x18\v \x01(\bR\x0ehasEtcdClients2\xc8\x04\n" +
+	"\x10has_etcd_clients\x18\v \x01(\bR\x0ehasEtcdClients\x12,\n" +
+	"\x12disabled_key_count\x18\f \x01(\rR\x10disabledKeyCount2\xc8\x04\n" +
 	"\fAdminService\x12K\n" +
 	"\bGetAgent\x12\x1b.quorate.v1.GetAgentRequest\x1a\x1c.quorate.v1.GetAgentResponse\"\x04\xe8\xe0\x18\x03\x12W\n" +
 	"\fListSettings\x12\x1f.quorate.v1.ListSettingsRequest\x1a .quorate.v1.ListSettingsResponse\"\x04\xe8\xe0\x18\x03\x12Q\n" +

@@ -95,6 +95,32 @@ async fn a15_removed_account_stays_removed_after_force_and_restore() {
 }
 
 #[tokio::test]
+async fn a17_keys_of_another_cluster_work_only_after_they_are_enabled() {
+    let old = enforced_cluster(1, RULES).await;
+    let (revoked, trusted) = (new_key(old.agent("n1"), "admin").await, new_key(old.agent("n1"), "admin").await);
+    let (backup, uid) = (root(old.agent("n1")).backup().await.unwrap(), old.quorum("n1").await.cluster_uid);
+    root(old.agent("n1")).revoke_access_key(key_id(&revoked)).await.unwrap();
+
+    let mut plan = Plan::new(1).with_quorum();
+    plan.specs()[0].cluster.clone_from(&old.agent("n1").spec().cluster);
+    let new = form(plan).await;
+    let (n1, cli) = (new.agent("n1"), Cli::new([new.agent("n1").socket()]));
+    assert_eq!(root(n1).restore(&backup, Some(&uid), false).await.unwrap().disabled_key_count, 2);
+    let refusal = async |key: &str| with_key(n1, key).access().await.unwrap_err().to_string();
+    assert!(refusal(&trusted).await.contains("quorate access key enable"));
+    assert_eq!(cli.stdout(&["access", "key", "list"]).await.matches("disabled").count(), 2);
+
+    let mistake = root(n1).enable_access_keys(&[key_id(&revoked), &trusted]).await.unwrap_err().to_string();
+    assert!(mistake.contains("number 2") && !mistake.contains(&trusted), "{mistake}");
+    let enabled = cli.json(&["access", "key", "enable", key_id(&trusted)]).await;
+    assert_eq!(enabled["keys"][0]["disabled"], false);
+    // A second restore neither disables the one nor enables the other.
+    assert_eq!(root(n1).restore(&backup, Some(&uid), false).await.unwrap().disabled_key_count, 0);
+    with_key(n1, &trusted).access().await.unwrap();
+    assert!(refusal(&revoked).await.contains("disabled"));
+}
+
+#[tokio::test]
 async fn service_reaches_an_agent_that_asks_for_client_certificates() {
     let (certificates, fixture, mut plan) =
         (Certificates::new("ours"), ServiceFixture::default(), Plan::new(1).with_quorum());

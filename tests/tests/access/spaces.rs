@@ -255,6 +255,7 @@ async fn a8_spaces_survive_restart_damaged_copy_and_restore() {
     plan.specs()[0].cluster.clone_from(&cluster.agent("n1").spec().cluster);
     let new = form(plan).await;
     root(new.agent("n1")).restore(&backup, Some(&uid), false).await.unwrap();
+    root(new.agent("n1")).enable_access_keys(&[&bob[3..15]]).await.unwrap();
     denied(with_key(new.agent("n1"), &bob).value("secret/a").await);
 }
 

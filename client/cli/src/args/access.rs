@@ -93,7 +93,7 @@ pub enum AccessAction {
         /// The path; for ControlService the service, for ApplyServices the user
         path: Option<String>,
     },
-    /// Create, list and revoke access keys
+    /// Create, list, enable and revoke access keys
     #[command(subcommand)]
     Key(KeyAction),
     /// Create and renew client certificates of the cluster's own CA
@@ -116,6 +116,12 @@ pub enum KeyAction {
     },
     /// List the keys
     List,
+    /// Enable keys that the restore of another cluster's backup has brought
+    Enable {
+        /// The ids of the keys, as `list` shows them
+        #[arg(required = true, value_name = "ID")]
+        ids: Vec<String>,
+    },
     /// Revoke a key
     Revoke {
         /// The id of the key, as `list` shows it

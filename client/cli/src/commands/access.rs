@@ -104,6 +104,11 @@ async fn set_mode(mut app: App, mode: AccessMode, trial: Option<Duration>) -> Re
     )
 }
 
+/// The history shows a key as `key:ID`.
+fn key_id(argument: &str) -> &str {
+    argument.strip_prefix("key:").unwrap_or(argument)
+}
+
 async fn run_key(mut app: App, action: KeyAction) -> Result<(), Failure> {
     match action {
         KeyAction::Create { account, ttl } => {
@@ -118,8 +123,14 @@ async fn run_key(mut app: App, action: KeyAction) -> Result<(), Failure> {
             let response = app.client.access().await?;
             Ok(app.out.show(&json::state(&response), |paint| text::keys(&response.keys, paint))?)
         }
+        KeyAction::Enable { ids } => {
+            let ids: Vec<&str> = ids.iter().map(|id| key_id(id)).collect();
+            let keys = app.client.enable_access_keys(&ids).await?.keys;
+            let json = json!({ "keys": keys.iter().map(json::key).collect::<Vec<_>>() });
+            Ok(app.out.show(&json, |paint| text::keys(&keys, paint))?)
+        }
         KeyAction::Revoke { id } => {
-            let id = id.strip_prefix("key:").unwrap_or(&id);
+            let id = key_id(&id);
             match app.client.revoke_access_key(id).await?.revoked {
                 true => app.report(&json!({ "key_id": id }), &format!("Revoked key {id}")),
                 // The argument may be a secret.

@@ -45,6 +45,11 @@ pub async fn run(mut app: App, args: RestoreArgs) -> Result<(), Failure> {
     for service in &response.disabled_services {
         app.out.warn("service_disabled", &text::disabled_warning(service));
     }
+    if response.disabled_key_count > 0 {
+        let text = "the access keys of the backup are disabled, since some may have been revoked after it: see \
+                    `quorate access key list`, and run `quorate access key enable ID` for those that you still trust";
+        app.out.warn("keys_disabled", text);
+    }
     if response.has_etcd_clients {
         let text = "the restore takes back the locks and leader keys of etcd's clients: stop those clients first, or \
                     two of them may act as holders; the keys of a lease that has ended or changed go after one time to live";

@@ -41,7 +41,12 @@ pub fn state(response: &v1::GetAccessResponse) -> Value {
 
 /// A key without its secret.
 pub fn key(key: &v1::AccessKey) -> Value {
-    json!({ "key_id": key.key_id, "account": key.account, "expire_time": key.expire_time.as_ref().and_then(rfc3339) })
+    json!({
+        "key_id": key.key_id,
+        "account": key.account,
+        "expire_time": key.expire_time.as_ref().and_then(rfc3339),
+        "disabled": key.disabled,
+    })
 }
 
 /// `access report`.

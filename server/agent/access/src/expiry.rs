@@ -79,7 +79,7 @@ fn due_keys<'a>(
         let is_near = key.expires.0.abs_diff(now.0) <= warning_millis;
         is_near && is_last || is_in_use && (is_near || key.expires < now)
     };
-    let mut keys: Vec<_> = rules.keys.iter().filter(is_due).collect();
+    let mut keys: Vec<_> = rules.keys.iter().filter(|(_, key)| !key.is_disabled()).filter(is_due).collect();
     keys.sort_by_key(|(_, key)| key.expires);
     keys.truncate(MAX_ANNOUNCED_KEYS);
     keys

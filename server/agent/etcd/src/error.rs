@@ -69,7 +69,7 @@ fn access_error(error: &AccessError) -> Status {
             etcd_error(InvalidArgument, "user name is empty")
         }
         AccessError::Denied { .. } => etcd_error(Code::PermissionDenied, "permission denied"),
-        AccessError::Key(KeyError::Unknown | KeyError::Expired) => {
+        AccessError::Key(KeyError::Unknown | KeyError::Expired | KeyError::Disabled) => {
             etcd_error(Code::Unauthenticated, "invalid auth token")
         }
         AccessError::Key(error) => Status::permission_denied(error.to_string()),

@@ -82,6 +82,9 @@ pub enum KeyError {
     /// The key has expired.
     #[error("the access key has expired")]
     Expired,
+    /// See [`AccessKey::is_disabled`](super::AccessKey::is_disabled).
+    #[error("the access key is from the backup of another cluster, and disabled: run `quorate access key enable ID`")]
+    Disabled,
     /// The key came without TLS, so others may have read it.
     #[error("the access key came from another machine without TLS: revoke it, and use TLS")]
     PlainText,
@@ -108,12 +111,13 @@ impl AccessState {
     /// Finds the account of a caller.
     ///
     /// # Errors
-    /// [`KeyError`] when the caller presents a key that was revoked or has expired.
+    /// [`KeyError`] when the caller presents a key that was revoked, is disabled or has expired.
     pub fn identify(&self, credentials: &Credentials, now: WallTime) -> Result<Subject, KeyError> {
         let superuser = credentials.is_superuser();
         for credential in &credentials.shows {
             let account = match credential.strip_prefix("key:").map(|id| self.keys.get(id)) {
                 Some(None) => return Err(KeyError::Unknown),
+                Some(Some(key)) if key.is_disabled() => return Err(KeyError::Disabled),
                 Some(Some(key)) if key.expires <= now => return Err(KeyError::Expired),
                 Some(Some(key)) => Some(&key.account),
                 None => {

@@ -42,6 +42,17 @@ pub struct AccessKey {
     pub lifetime: Option<Duration>,
 }
 
+impl AccessKey {
+    /// The value of `expires` in a disabled key. Agents that know no disabled keys refuse it as expired.
+    const DISABLED: WallTime = WallTime(0);
+
+    /// Whether the key came from the backup of another cluster, and nobody has enabled it since.
+    #[must_use]
+    pub fn is_disabled(&self) -> bool {
+        self.expires == Self::DISABLED
+    }
+}
+
 /// The caller that asked for a change.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct Author {
@@ -75,6 +86,11 @@ impl AccessState {
     pub fn set_rules(&mut self, rules: AccessRules) {
         self.keys.retain(|_, key| rules.accounts().contains_key(&key.account));
         self.rules = rules;
+    }
+
+    /// Disables the keys that have not expired. A backup cannot know which of them were revoked after it was made (A17).
+    pub fn disable_keys(&mut self, now: WallTime) {
+        self.keys.values_mut().filter(|key| key.expires > now).for_each(|key| key.expires = AccessKey::DISABLED);
     }
 
     /// Changes the mode. Enforcement starts with a trial of this length.

@@ -114,6 +114,15 @@ fn the_user_of_a_tcp_connection_is_not_enough_for_root() {
 }
 
 #[test]
+fn a17_disabled_key_is_rejected_whatever_the_clock_says() {
+    let (mut state, key) = (state(), credentials("key:k"));
+    state.disable_keys(WallTime(10));
+    assert_eq!(state.identify(&key, WallTime(10)), Err(KeyError::Expired), "nobody can enable an expired key");
+    state.disable_keys(WallTime(9));
+    assert_eq!([0, 9].map(|now| state.identify(&key, WallTime(now)).err()), [Some(KeyError::Disabled); 2]);
+}
+
+#[test]
 fn key_is_rejected_after_expiry_or_account_removal() {
     let (mut state, key) = (state(), credentials("key:k"));
     assert_eq!(&*state.identify(&key, WallTime(9)).unwrap().account, "bob");

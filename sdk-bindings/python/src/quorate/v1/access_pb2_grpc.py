@@ -87,6 +87,11 @@ class AccessServiceStub:
                 request_serializer=quorate_dot_v1_dot_access__pb2.RenewCertificateRequest.SerializeToString,
                 response_deserializer=quorate_dot_v1_dot_access__pb2.RenewCertificateResponse.FromString,
                 _registered_method=True)
+        self.EnableAccessKeys = channel.unary_unary(
+                '/quorate.v1.AccessService/EnableAccessKeys',
+                request_serializer=quorate_dot_v1_dot_access__pb2.EnableAccessKeysRequest.SerializeToString,
+                response_deserializer=quorate_dot_v1_dot_access__pb2.EnableAccessKeysResponse.FromString,
+                _registered_method=True)
         self.RevokeAccessKey = channel.unary_unary(
                 '/quorate.v1.AccessService/RevokeAccessKey',
                 request_serializer=quorate_dot_v1_dot_access__pb2.RevokeAccessKeyRequest.SerializeToString,
@@ -192,7 +197,17 @@ class AccessServiceServicer:
         lifetime again; before that its end stays. The caller must show that certificate, or have `root`.
 
         Blocks until a majority of the voters has stored a new end. Safe to retry. Errors: those of CreateCertificate;
-        BAD_KEY if the key was revoked; ACCESS_DENIED.
+        BAD_KEY if the key was revoked or is disabled; ACCESS_DENIED.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def EnableAccessKeys(self, request, context):
+        """Enables keys that the restore of another cluster's backup has brought. Each gets its whole lifetime again. A key that is
+        not disabled stays as it is. Safe to retry.
+
+        Errors: BAD_REQUEST (no key is named, or one does not exist), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -271,6 +286,11 @@ def add_AccessServiceServicer_to_server(servicer, server):
                     servicer.RenewCertificate,
                     request_deserializer=quorate_dot_v1_dot_access__pb2.RenewCertificateRequest.FromString,
                     response_serializer=quorate_dot_v1_dot_access__pb2.RenewCertificateResponse.SerializeToString,
+            ),
+            'EnableAccessKeys': grpc.unary_unary_rpc_method_handler(
+                    servicer.EnableAccessKeys,
+                    request_deserializer=quorate_dot_v1_dot_access__pb2.EnableAccessKeysRequest.FromString,
+                    response_serializer=quorate_dot_v1_dot_access__pb2.EnableAccessKeysResponse.SerializeToString,
             ),
             'RevokeAccessKey': grpc.unary_unary_rpc_method_handler(
                     servicer.RevokeAccessKey,
@@ -539,6 +559,33 @@ class AccessService:
             '/quorate.v1.AccessService/RenewCertificate',
             quorate_dot_v1_dot_access__pb2.RenewCertificateRequest.SerializeToString,
             quorate_dot_v1_dot_access__pb2.RenewCertificateResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def EnableAccessKeys(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/quorate.v1.AccessService/EnableAccessKeys',
+            quorate_dot_v1_dot_access__pb2.EnableAccessKeysRequest.SerializeToString,
+            quorate_dot_v1_dot_access__pb2.EnableAccessKeysResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -84,7 +84,13 @@ class AccessServiceStub:
     lifetime again; before that its end stays. The caller must show that certificate, or have `root`.
 
     Blocks until a majority of the voters has stored a new end. Safe to retry. Errors: those of CreateCertificate;
-    BAD_KEY if the key was revoked; ACCESS_DENIED.
+    BAD_KEY if the key was revoked or is disabled; ACCESS_DENIED.
+    """
+    EnableAccessKeys: _grpc.UnaryUnaryMultiCallable[_access_pb2.EnableAccessKeysRequest, _access_pb2.EnableAccessKeysResponse]
+    """Enables keys that the restore of another cluster's backup has brought. Each gets its whole lifetime again. A key that is
+    not disabled stays as it is. Safe to retry.
+
+    Errors: BAD_REQUEST (no key is named, or one does not exist), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
     """
     RevokeAccessKey: _grpc.UnaryUnaryMultiCallable[_access_pb2.RevokeAccessKeyRequest, _access_pb2.RevokeAccessKeyResponse]
     """Revokes an access key. Streams that were opened with it end. Safe to retry.
@@ -157,7 +163,13 @@ class AccessServiceAsyncStub(AccessServiceStub):
     lifetime again; before that its end stays. The caller must show that certificate, or have `root`.
 
     Blocks until a majority of the voters has stored a new end. Safe to retry. Errors: those of CreateCertificate;
-    BAD_KEY if the key was revoked; ACCESS_DENIED.
+    BAD_KEY if the key was revoked or is disabled; ACCESS_DENIED.
+    """
+    EnableAccessKeys: _aio.UnaryUnaryMultiCallable[_access_pb2.EnableAccessKeysRequest, _access_pb2.EnableAccessKeysResponse]  # type: ignore[assignment]
+    """Enables keys that the restore of another cluster's backup has brought. Each gets its whole lifetime again. A key that is
+    not disabled stays as it is. Safe to retry.
+
+    Errors: BAD_REQUEST (no key is named, or one does not exist), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
     """
     RevokeAccessKey: _aio.UnaryUnaryMultiCallable[_access_pb2.RevokeAccessKeyRequest, _access_pb2.RevokeAccessKeyResponse]  # type: ignore[assignment]
     """Revokes an access key. Streams that were opened with it end. Safe to retry.
@@ -281,7 +293,19 @@ class AccessServiceServicer(metaclass=_abc_1.ABCMeta):
         lifetime again; before that its end stays. The caller must show that certificate, or have `root`.
 
         Blocks until a majority of the voters has stored a new end. Safe to retry. Errors: those of CreateCertificate;
-        BAD_KEY if the key was revoked; ACCESS_DENIED.
+        BAD_KEY if the key was revoked or is disabled; ACCESS_DENIED.
+        """
+
+    @_abc_1.abstractmethod
+    def EnableAccessKeys(
+        self,
+        request: _access_pb2.EnableAccessKeysRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_access_pb2.EnableAccessKeysResponse, _abc.Awaitable[_access_pb2.EnableAccessKeysResponse]]:
+        """Enables keys that the restore of another cluster's backup has brought. Each gets its whole lifetime again. A key that is
+        not disabled stays as it is. Safe to retry.
+
+        Errors: BAD_REQUEST (no key is named, or one does not exist), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
         """
 
     @_abc_1.abstractmethod

@@ -630,6 +630,7 @@ class RestoreResponse(_message.Message):
     VOTER_POLICY_DIFFERS_FIELD_NUMBER: _builtins.int
     DISABLED_SERVICES_FIELD_NUMBER: _builtins.int
     HAS_ETCD_CLIENTS_FIELD_NUMBER: _builtins.int
+    DISABLED_KEY_COUNT_FIELD_NUMBER: _builtins.int
     cluster_uid: _builtins.str
     """Unique identity of the cluster in the backup (a UUID)."""
     epoch: _builtins.int
@@ -647,6 +648,10 @@ class RestoreResponse(_message.Message):
     has_etcd_clients: _builtins.bool
     """True if the restore replaces keys that etcd's clients may use: an agent has that listener, the cluster has had
     such keys, or the backup has their leases. These clients may still run, and the restore takes their locks away.
+    """
+    disabled_key_count: _builtins.int
+    """Number of access keys that the backup of another cluster brings. They are disabled, since they may have been revoked after the
+    backup: see AccessService.EnableAccessKeys.
     """
     @_builtins.property
     def header(self) -> _common_pb2.ResponseHeader:
@@ -674,10 +679,11 @@ class RestoreResponse(_message.Message):
         voter_policy_differs: _builtins.bool = ...,
         disabled_services: _abc.Iterable[_builtins.str] | None = ...,
         has_etcd_clients: _builtins.bool = ...,
+        disabled_key_count: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header", "made_time", b"made_time"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_uid", b"cluster_uid", "disabled_services", b"disabled_services", "epoch", b"epoch", "has_etcd_clients", b"has_etcd_clients", "header", b"header", "made_time", b"made_time", "program_version", b"program_version", "record_count", b"record_count", "value_count", b"value_count", "values_kept", b"values_kept", "voter_policy_differs", b"voter_policy_differs"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_uid", b"cluster_uid", "disabled_key_count", b"disabled_key_count", "disabled_services", b"disabled_services", "epoch", b"epoch", "has_etcd_clients", b"has_etcd_clients", "header", b"header", "made_time", b"made_time", "program_version", b"program_version", "record_count", b"record_count", "value_count", b"value_count", "values_kept", b"values_kept", "voter_policy_differs", b"voter_policy_differs"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

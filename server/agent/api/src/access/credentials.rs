@@ -1,4 +1,4 @@
-//! Creates and renews access keys. A client certificate of the cluster's own CA is an access key whose hash is that of
+//! Creates, enables and renews access keys. A client certificate of the cluster's own CA is an access key whose hash is that of
 //! its public key.
 
 use std::time::Duration;
@@ -68,6 +68,26 @@ pub(super) async fn store_key(caller: &Caller, id: &str, key: &AccessKey) -> Res
     caller.edit_access(false, add).await.map(drop)
 }
 
+/// Gives the disabled ones among these keys their whole lifetime, and returns all of them.
+pub(super) async fn enable_keys(caller: &Caller, ids: &[String]) -> Result<Vec<v1::AccessKey>, ApiError> {
+    if ids.is_empty() {
+        return Err(invalid_field("key_ids", "must name a key"));
+    }
+    let enable = |state: &mut AccessState| {
+        for (number, id) in (1..).zip(ids) {
+            // The text may be a secret, so the error does not repeat it.
+            let unknown = || invalid_field("key_ids", &format!("number {number} is not the id of a key"));
+            let key = state.keys.get_mut(id).ok_or_else(unknown)?;
+            if key.is_disabled() {
+                key.expires = expiry_after(key.lifetime.unwrap_or(keys::DEFAULT_LIFETIME));
+            }
+        }
+        Ok(())
+    };
+    let (state, _) = caller.edit_access(false, enable).await?;
+    Ok(ids.iter().filter_map(|id| state.keys.get_key_value(id)).map(key_message).collect())
+}
+
 pub(super) async fn create_certificate(
     caller: &Caller,
     request: CreateCertificateRequest,
@@ -86,6 +106,9 @@ pub(super) async fn renew_certificate(caller: &Caller, request: &str) -> Result<
         rules.keys.iter().find(|(_, key)| key.hash == hash).map(|(id, key)| (id, key.clone())).ok_or_else(unknown)?;
     if caller.permit.author().credential.strip_prefix("key:") != Some(id) {
         caller.require(Need::Right(Right::Root))?;
+    }
+    if key.is_disabled() {
+        return Err(AccessError::Key(KeyError::Disabled).into());
     }
     let lifetime = key.lifetime.unwrap_or(keys::DEFAULT_LIFETIME);
     // Each extension adds a record to the history.

@@ -16,7 +16,7 @@ use quorate_core::access::{AccessKey, AccessMode, Need};
 use quorate_proto::v1::{
     self, ApplyAccessRulesRequest, ApplyAccessRulesResponse, ConfirmAccessModeRequest, ConfirmAccessModeResponse,
     CreateAccessKeyRequest, CreateAccessKeyResponse, CreateCertificateRequest, CreateCertificateResponse,
-    ExplainAccessRequest, ExplainAccessResponse, GetAccessReportRequest, GetAccessReportResponse, GetAccessRequest,
+    EnableAccessKeysRequest, EnableAccessKeysResponse, ExplainAccessRequest, ExplainAccessResponse, GetAccessReportRequest, GetAccessReportResponse, GetAccessRequest,
     GetAccessResponse, GetCallerRequest, GetCallerResponse, RenewCertificateRequest, RenewCertificateResponse,
     RevokeAccessKeyRequest, RevokeAccessKeyResponse, SetAccessModeRequest, SetAccessModeResponse, SetSpaceRequest,
     SetSpaceResponse, access_service_server::AccessService,
@@ -62,7 +62,8 @@ fn key_message((id, key): (&String, &AccessKey)) -> v1::AccessKey {
     v1::AccessKey {
         key_id: id.clone(),
         account: key.account.to_string(),
-        expire_time: Some(map::timestamp(key.expires)),
+        expire_time: (!key.is_disabled()).then(|| map::timestamp(key.expires)),
+        disabled: key.is_disabled(),
     }
 }
 
@@ -216,6 +217,12 @@ impl AccessService for Handlers {
         let caller = Caller::of(&request)?;
         let (key, certificate) = credentials::renew_certificate(&caller, &request.into_inner().signing_request).await?;
         Ok(Response::new(RenewCertificateResponse { header: caller.header(), key: Some(key), certificate }))
+    }
+
+    async fn enable_access_keys(&self, request: Request<EnableAccessKeysRequest>) -> RpcResult<EnableAccessKeysResponse> {
+        let caller = Caller::of(&request)?;
+        let keys = credentials::enable_keys(&caller, &request.into_inner().key_ids).await?;
+        Ok(Response::new(EnableAccessKeysResponse { header: caller.header(), keys }))
     }
 
     async fn revoke_access_key(&self, request: Request<RevokeAccessKeyRequest>) -> RpcResult<RevokeAccessKeyResponse> {

@@ -14,6 +14,7 @@ use quorate_agent_runtime::{
 };
 use quorate_backup::{Decoder, Part};
 use quorate_core::{
+    access::{AccessKey, AccessState},
     database::{Applied, delay_before_skip},
     recovery::removes_maintained_role,
     types::{ClusterUid, Features},
@@ -124,6 +125,10 @@ impl Restore {
         let voter_policy_differs = policy != rules.policy;
         let has_etcd_clients =
             values.is_some() && (summary.etcd_lease_count > 0 || caller.may_have_etcd_clients().await?);
+        let present = caller.gate.rules.get();
+        let access = restored_access(&backup, local_uid, &present);
+        let is_new = |key: &&AccessKey| key.is_disabled() && !present.rules.accounts().contains_key(&key.account);
+        let disabled_key_count = u32::try_from(access.keys.values().filter(is_new).count()).unwrap_or(u32::MAX);
         if self.dry_run {
             check_space(caller, bytes).await?;
         } else {
@@ -131,10 +136,7 @@ impl Restore {
                 staging.add(piece).await?;
             }
             sleep(delay_before_skip(backup.database.epoch.max(caller.database().await?.epoch), wall())).await;
-            // A forced cluster has the rules of its predecessor, with all revocations since the backup (D4).
-            let has_newer_rules =
-                local_uid != backup.uid && local_uid.has_origin_of(backup.uid) && caller.gate.rules.get().revision > 0;
-            let head = if has_newer_rules { backup::without_accounts(&head).map_err(bad_backup)? } else { head };
+            let head = backup::with_access(&head, access).map_err(bad_backup)?;
             for piece in
                 backup::restore_proposals(&head, staging.restore_id, (backup.uid == local_uid, values.is_some()))
             {
@@ -160,6 +162,7 @@ impl Restore {
             voter_policy_differs,
             disabled_services,
             has_etcd_clients,
+            disabled_key_count,
         })
     }
 
@@ -177,6 +180,19 @@ impl Restore {
         }
         Ok(backup)
     }
+}
+
+/// Returns the part of a backup's access rules that a restore may add to the `present` ones. No revoked key works again (A17).
+fn restored_access(backup: &Backup, local_uid: ClusterUid, present: &AccessState) -> AccessState {
+    let mut access = AccessState::clone(&backup.database.rules.access);
+    // A forced cluster has the rules of its predecessor, with all revocations since the backup (D4).
+    if local_uid == backup.uid || local_uid.has_origin_of(backup.uid) && present.revision > 0 {
+        let mut only_spaces = AccessState { revision: access.revision, ..AccessState::default() };
+        only_spaces.rules.spaces = access.rules.spaces;
+        return only_spaces;
+    }
+    access.disable_keys(wall());
+    access
 }
 
 /// The staged values of a restore. They are discarded if it fails or is cancelled, so that their space returns.

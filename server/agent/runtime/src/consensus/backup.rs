@@ -66,15 +66,12 @@ pub fn read(bytes: &[u8]) -> Result<Backup, BackupError> {
     })
 }
 
-/// Returns the head of a backup without its accounts and access keys.
+/// Returns the head of a backup with these access rules in the place of its own.
 ///
 /// # Errors
 /// [`BackupError`], as for [`read`].
-pub fn without_accounts(head: &[u8]) -> Result<Vec<u8>, BackupError> {
+pub fn with_access(head: &[u8], access: AccessState) -> Result<Vec<u8>, BackupError> {
     let (message, mut backup) = (quorate_backup::decode_head(head)?, read(head)?);
-    let current = &backup.database.rules.access;
-    let mut access = AccessState { revision: current.revision, ..AccessState::default() };
-    access.rules.spaces = current.rules.spaces.clone();
     backup.database.rules.access = access.into();
     Ok(quorate_backup::encode_head(&pb::Backup {
         database: Some(records::database_to_pb(&backup.database)),
