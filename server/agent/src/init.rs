@@ -10,7 +10,11 @@ use std::{
 use quorate_agent_config::Config;
 use quorate_core::settings::MAX_VOTERS;
 
-use crate::{cli::InitArgs, error::AgentError};
+use crate::{
+    cli::InitArgs,
+    error::AgentError,
+    output::{print_error, print_line, print_result},
+};
 
 pub(crate) const API_PORT: u16 = 7401;
 pub(crate) const PEER_PORT: u16 = 7501;
@@ -34,27 +38,25 @@ pub fn run(args: &InitArgs) -> Result<(), AgentError> {
     let text = machines.configuration(args) + if args.tls { OWN_AUTHORITY_SECTIONS } else { "" };
     let config = Config::parse(&text)?;
     if args.print {
-        // A reader that closes the pipe early is not an error.
-        drop(io::stdout().write_all(text.as_bytes()));
-        return Ok(());
+        return print_result(&text);
     }
     write(&args.file, args.force, &text).map_err(AgentError::Setup)?;
     for warning in config.warnings() {
-        eprintln!("{}: warning: {warning}", args.file.display());
+        print_error(format_args!("{}: warning: {warning}", args.file.display()));
     }
     let count = args.machines.len();
-    println!("{}: written", args.file.display());
-    println!(
+    print_line(format_args!("{}: written", args.file.display()));
+    print_line(format_args!(
         "This machine is node {} of cluster {}, with the address {}.",
         config.node_name, config.cluster, machines.own_address
-    );
+    ));
     if count > 1 {
         let others = if count == 2 { "machine".to_owned() } else { format!("{} machines", count - 1) };
-        println!("Run the same command on the other {others}. Then start the agent on all {count}:");
+        print_line(format_args!("Run the same command on the other {others}. Then start the agent on all {count}:"));
     } else {
-        println!("Start the agent:");
+        print_line("Start the agent:");
     }
-    println!("  systemctl enable --now quorated    or    quorated --config {}", args.file.display());
+    print_line(format_args!("  systemctl enable --now quorated    or    quorated --config {}", args.file.display()));
     Ok(())
 }
 

@@ -1,6 +1,9 @@
 //! The entry point of `quorated`: parses the command line, and runs the subcommand.
 
-use std::{io::Write, os::unix::process::CommandExt, path::Path, process::ExitCode, time::Duration};
+// These macros panic when the reader is gone.
+#![warn(clippy::print_stdout, clippy::print_stderr)]
+
+use std::{os::unix::process::CommandExt, path::Path, process::ExitCode, time::Duration};
 
 use clap::{ArgMatches, parser::ValueSource};
 use quorate_agent::{
@@ -8,7 +11,9 @@ use quorate_agent::{
     cli::{self, Command, ConfigCommand, RunArgs},
     dev,
     error::AgentError,
-    init, join, parent,
+    init, join,
+    output::{print_error, print_line, print_result},
+    parent,
 };
 use quorate_agent_config::{Config, memory::memory_limit};
 use quorate_agent_definition::{UNIT_COMMAND, UNMOUNT, ocf_roles::SEQUENCE_COMMAND, roles::ROLE_COMMAND};
@@ -82,7 +87,7 @@ fn run_unit_command() -> ExitCode {
     match quorate_systemd::main(std::env::args().skip(2), notify_begun, mounts) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("{error}");
+            print_error(&error);
             let _ = quorate_processes::notify(&format!("STATUS={error}"));
             match error {
                 _ if error.is_unavailable() => UNAVAILABLE.into(),
@@ -98,7 +103,7 @@ fn run(args: &RunArgs, matches: &ArgMatches) -> Result<(), AgentError> {
         let config = Config::load(matches)?;
         agent::check_tls_files(&config)?;
         let description = Description::of(&config);
-        println!("{}", serde_json::to_string(&description).map_err(AgentError::runtime)?);
+        print_result(&serde_json::to_string(&description).map_err(AgentError::runtime)?)?;
         return Ok(());
     }
     // mimalloc keeps freed memory for a second, which is tens of megabytes under large writes. It reads its options before `main`.
@@ -172,15 +177,15 @@ fn reexec(program: &Path, variables: &[(&str, &str)]) -> AgentError {
 fn check(file: &Path) -> Result<(), AgentError> {
     let config = Config::from_file(file)?;
     for warning in config.warnings() {
-        eprintln!("{}: warning: {warning}", file.display());
+        print_error(format_args!("{}: warning: {warning}", file.display()));
     }
     match agent::check_tls_files(&config) {
         // The check may run on another machine, or as another user.
         Err(error @ AgentError::Tls { source: FileError::Read { .. }, .. }) => {
-            eprintln!("{}: warning: {error}; the agent needs this file", file.display());
-            println!("{}: good, but its TLS files were not checked", file.display());
+            print_error(format_args!("{}: warning: {error}; the agent needs this file", file.display()));
+            print_line(format_args!("{}: good, but its TLS files were not checked", file.display()));
         }
-        result => result.map(|()| println!("{}: good", file.display()))?,
+        result => result.map(|()| print_line(format_args!("{}: good", file.display())))?,
     }
     Ok(())
 }
@@ -193,7 +198,5 @@ fn show(file: Option<&Path>, matches: &ArgMatches) -> Result<(), AgentError> {
         Some(file) => Config::load_with_file(Some(file), matches)?,
         None => Config::load(matches)?,
     };
-    // A reader that closes the pipe early, such as `head`, is not an error.
-    drop(std::io::stdout().write_all(config.to_toml().as_bytes()));
-    Ok(())
+    print_result(&config.to_toml())
 }

@@ -82,7 +82,8 @@ pub fn state(response: &v1::GetAccessResponse, paint: Paint) -> String {
 }
 
 pub fn keys(keys: &[v1::AccessKey], paint: Paint) -> String {
-    let end = |key: &v1::AccessKey| if key.disabled { "disabled".to_owned() } else { time_or_dash(key.expire_time.as_ref()) };
+    let end =
+        |key: &v1::AccessKey| if key.disabled { "disabled".to_owned() } else { time_or_dash(key.expire_time.as_ref()) };
     let rows = keys.iter().map(|key| [key.key_id.clone(), key.account.clone(), end(key)]);
     table(["KEY", "ACCOUNT", "EXPIRES"], rows, paint)
 }

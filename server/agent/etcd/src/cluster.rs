@@ -128,7 +128,9 @@ impl Auth for Server {
         let has_prefix = [keys::ACCOUNT_PREFIX, keys::SERVICE_PREFIX].iter().any(|prefix| token.starts_with(prefix));
         let is_key = has_prefix && token.bytes().all(|byte| byte.is_ascii_graphic());
         match self.permit("Status", if is_key { &token } else { "" }, &extensions).await {
-            Err(ApiError::Access(AccessError::Key(KeyError::Unknown | KeyError::Expired | KeyError::Disabled))) => Err(failed()),
+            Err(ApiError::Access(AccessError::Key(KeyError::Unknown | KeyError::Expired | KeyError::Disabled))) => {
+                Err(failed())
+            }
             Err(error) => Err(status(error)),
             Ok(_) if is_key => Ok(Response::new(pb::AuthenticateResponse {
                 header: header(&self.context, self.known_status().await.revision),

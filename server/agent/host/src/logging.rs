@@ -55,7 +55,7 @@ pub fn init(config: &LogConfig) -> io::Result<()> {
 pub fn print(line: &str) {
     match QUEUE.get() {
         Some(mut queue) => drop(queue.write_all(format!("{line}\n").as_bytes())),
-        None => eprintln!("{line}"),
+        None => drop(writeln!(io::stderr(), "{line}")),
     }
 }
 

@@ -9,6 +9,7 @@ use tokio::{
 };
 
 use super::plan::NodePlan;
+use crate::output::print_error;
 
 /// Starts a node in its own process group, so that Ctrl-C reaches it only through this process. Environment variables
 /// that configure agents are not passed on, so the nodes are the same for every user.
@@ -26,7 +27,7 @@ pub(super) fn start(program: &Path, node: &NodePlan) -> io::Result<Child> {
 pub(super) async fn forward_output(from: impl AsyncRead + Unpin, prefix: String) {
     let mut lines = BufReader::new(from).split(b'\n');
     while let Ok(Some(line)) = lines.next_segment().await {
-        eprintln!("{prefix} {}", String::from_utf8_lossy(&line));
+        print_error(format_args!("{prefix} {}", String::from_utf8_lossy(&line)));
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    io::{self, Write},
+    io,
     path::PathBuf,
     process::ExitStatus,
     time::{Duration, Instant},
@@ -24,6 +24,7 @@ use super::{
     views::{self, AgreedView},
 };
 use crate::error::AgentError;
+use crate::output::print_line;
 
 /// Time for the nodes to leave before they are killed.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -140,7 +141,7 @@ impl Cluster {
         let name = self.style.node(index, &self.plan.nodes[index].name, 0);
         let description = exit.as_ref().map_or_else(ToString::to_string, ToString::to_string);
         let has_left = exit.is_ok_and(|status| status.success());
-        print_line(&format!(
+        print_line(format_args!(
             "{name} (pid {}) {} ({description})",
             process.pid,
             if has_left { "has left" } else { "died" }
@@ -150,10 +151,10 @@ impl Cluster {
                 self.backoffs.remove(&index);
             }
             let pause = self.backoffs.entry(index).or_insert_with(new_backoff).next().unwrap_or(BACKOFF_RESET_TIME);
-            print_line(&format!("{name} starts again in {:.1} s", pause.as_secs_f64()));
+            print_line(format_args!("{name} starts again in {:.1} s", pause.as_secs_f64()));
             self.schedule_restart(index, pause);
         } else {
-            print_line(&format!("To start it again:\n  {}", self.plan.nodes[index].command_line(&self.program)));
+            print_line(format_args!("To start it again:\n  {}", self.plan.nodes[index].command_line(&self.program)));
         }
     }
 
@@ -167,9 +168,9 @@ impl Cluster {
     fn restart(&mut self, index: usize) {
         let name = self.style.node(index, &self.plan.nodes[index].name, 0);
         match self.start(index) {
-            Ok(pid) => print_line(&format!("{name} runs again (pid {pid})")),
+            Ok(pid) => print_line(format_args!("{name} runs again (pid {pid})")),
             Err(error) => {
-                print_line(&format!("{name} cannot be started: {error}"));
+                print_line(format_args!("{name} cannot be started: {error}"));
                 self.schedule_restart(index, BACKOFF_RESET_TIME);
             }
         }
@@ -186,10 +187,10 @@ impl Cluster {
             let elapsed = self.started_at.elapsed().as_secs_f64();
             let subject = if count == 1 { "The node has".into() } else { format!("All {count} nodes agree on") };
             let text = format!("{prefix}{subject} view {id} after {elapsed:.1} s: {members}{quorum}");
-            return print_line(&self.style.bold(&text));
+            return print_line(self.style.bold(&text));
         }
         let elapsed = changed_at.map(|changed_at| format!(" after {:.2} s", changed_at.elapsed().as_secs_f64()));
-        print_line(&format!(
+        print_line(format_args!(
             "{prefix}All running nodes agree on view {id}{}: {members}{quorum}",
             elapsed.unwrap_or_default()
         ));
@@ -234,7 +235,7 @@ impl Cluster {
     /// Kills the remaining nodes.
     async fn kill(&mut self) {
         for (&index, child) in &self.children {
-            print_line(&format!("{} (pid {}) is killed", self.plan.nodes[index].name, child.pid));
+            print_line(format_args!("{} (pid {}) is killed", self.plan.nodes[index].name, child.pid));
         }
         self.signal(Signal::KILL);
         while self.exits.join_next().await.is_some() {}
@@ -262,9 +263,4 @@ fn new_backoff() -> ExponentialBackoff {
     let pauses =
         ExponentialBuilder::new().with_min_delay(Duration::from_millis(500)).with_max_delay(BACKOFF_RESET_TIME);
     pauses.without_max_times().build()
-}
-
-/// Writes a line. A closed output must not keep this program from ending the nodes.
-fn print_line(text: &str) {
-    drop(writeln!(io::stdout().lock(), "{text}"));
 }

@@ -27,6 +27,7 @@ use self::{
     cluster::Cluster,
     plan::{Certificates, Plan},
 };
+use crate::output::print_error;
 use crate::{cli::DevArgs, error::AgentError};
 
 /// Maximum number of nodes: each kind of listener has this many ports.
@@ -75,12 +76,12 @@ fn check_addresses_free(plan: &Plan) -> Result<(), AgentError> {
     let mut first_error = None;
     for (purpose, address) in plan.addresses() {
         if let Err(source) = TcpListener::bind(address) {
-            eprintln!("{address} ({purpose}) cannot be listened on: {source}");
+            print_error(format_args!("{address} ({purpose}) cannot be listened on: {source}"));
             first_error.get_or_insert(AgentError::Listen { purpose, address, source });
         }
     }
     let Some(error) = first_error else { return Ok(()) };
-    eprintln!("Another cluster may be running; --base-port chooses other ports.");
+    print_error("Another cluster may be running; --base-port chooses other ports.");
     Err(error)
 }
 

@@ -22,6 +22,7 @@ use self::configuration::JoinConfig;
 use crate::{
     cli::JoinArgs,
     error::{AgentError, JoinError},
+    output::print_line,
 };
 
 /// Joins, and says what to do next.
@@ -55,9 +56,12 @@ pub fn run(args: &JoinArgs) -> Result<(), AgentError> {
     peers::save(folder, &addresses.collect(), &peers::Owners::new())?;
 
     if configuration.write(local_ip)? {
-        println!("{}: written", args.file.display());
+        print_line(format_args!("{}: written", args.file.display()));
     }
-    println!("This machine is admitted as node {} of cluster {}. Start the agent:", config.node_name, config.cluster);
-    println!("  systemctl enable --now quorated    or    quorated --config {}", args.file.display());
+    print_line(format_args!(
+        "This machine is admitted as node {} of cluster {}. Start the agent:",
+        config.node_name, config.cluster
+    ));
+    print_line(format_args!("  systemctl enable --now quorated    or    quorated --config {}", args.file.display()));
     Ok(())
 }

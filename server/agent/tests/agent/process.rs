@@ -160,3 +160,23 @@ async fn port_in_use_error_names_config_key() {
     assert_eq!(output.status.code(), Some(4), "{stderr}");
     assert!(stderr.contains("network.listen") && stderr.contains(&peer), "{stderr}");
 }
+
+#[test]
+fn commands_outlast_the_reader_of_their_output_and_report_a_full_disk() {
+    let dir = tempfile::tempdir().unwrap();
+    let run = |arguments: &str, output: Stdio, errors: Stdio| {
+        let mut command = Command::new(PROGRAM);
+        command.args(arguments.split(' ')).current_dir(&dir).stdout(output).stderr(errors).status().unwrap().code()
+    };
+    let closed = || Stdio::from(std::io::pipe().unwrap().1);
+    for (arguments, code) in [
+        ("init --name n1 --file a.toml 127.0.0.1", 0),
+        ("config check a.toml", 0),
+        ("config show a.toml", 0),
+        ("config check missing.toml", 2),
+    ] {
+        assert_eq!(run(arguments, closed(), closed()), Some(code), "{arguments}");
+    }
+    let full = fs::File::options().write(true).open("/dev/full").unwrap();
+    assert_eq!(run("init --name n1 --print 127.0.0.1", full.into(), Stdio::null()), Some(1));
+}

@@ -16,10 +16,11 @@ use quorate_core::access::{AccessKey, AccessMode, Need};
 use quorate_proto::v1::{
     self, ApplyAccessRulesRequest, ApplyAccessRulesResponse, ConfirmAccessModeRequest, ConfirmAccessModeResponse,
     CreateAccessKeyRequest, CreateAccessKeyResponse, CreateCertificateRequest, CreateCertificateResponse,
-    EnableAccessKeysRequest, EnableAccessKeysResponse, ExplainAccessRequest, ExplainAccessResponse, GetAccessReportRequest, GetAccessReportResponse, GetAccessRequest,
-    GetAccessResponse, GetCallerRequest, GetCallerResponse, RenewCertificateRequest, RenewCertificateResponse,
-    RevokeAccessKeyRequest, RevokeAccessKeyResponse, SetAccessModeRequest, SetAccessModeResponse, SetSpaceRequest,
-    SetSpaceResponse, access_service_server::AccessService,
+    EnableAccessKeysRequest, EnableAccessKeysResponse, ExplainAccessRequest, ExplainAccessResponse,
+    GetAccessReportRequest, GetAccessReportResponse, GetAccessRequest, GetAccessResponse, GetCallerRequest,
+    GetCallerResponse, RenewCertificateRequest, RenewCertificateResponse, RevokeAccessKeyRequest,
+    RevokeAccessKeyResponse, SetAccessModeRequest, SetAccessModeResponse, SetSpaceRequest, SetSpaceResponse,
+    access_service_server::AccessService,
 };
 use tonic::{Request, Response};
 
@@ -219,7 +220,10 @@ impl AccessService for Handlers {
         Ok(Response::new(RenewCertificateResponse { header: caller.header(), key: Some(key), certificate }))
     }
 
-    async fn enable_access_keys(&self, request: Request<EnableAccessKeysRequest>) -> RpcResult<EnableAccessKeysResponse> {
+    async fn enable_access_keys(
+        &self,
+        request: Request<EnableAccessKeysRequest>,
+    ) -> RpcResult<EnableAccessKeysResponse> {
         let caller = Caller::of(&request)?;
         let keys = credentials::enable_keys(&caller, &request.into_inner().key_ids).await?;
         Ok(Response::new(EnableAccessKeysResponse { header: caller.header(), keys }))
