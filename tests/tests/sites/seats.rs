@@ -1,14 +1,19 @@
 //! Tests that agents take over the representation of their site (H2).
 
-use std::fs;
+use std::{
+    fs,
+    time::{Duration, SystemTime},
+};
 
 use quorate_tests::{
     Cli,
     sites::{LEVEL, Sites},
     ticket_service::TicketService,
-    tls::Certificates,
+    tls::{Certificates, node},
     wait_until,
 };
+
+use quorate_tls::Subject;
 
 use crate::sites::support::{THREE_SITES, TICKET, cli, force_new_cluster, wait_for_copy};
 
@@ -79,6 +84,31 @@ async fn standby_with_bad_certificate_files_is_reported_and_does_not_get_the_sea
     sites.site("berlin").wait_for_new_primary(&bad, &leader).await;
     wait_until("the third agent to lead", async || sites.site("berlin").quorum(&bad).await.holder != bad).await;
     sites.quorum().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn next_seat_accepts_the_expired_certificate_that_its_site_knew() {
+    let authority = Certificates::new("sites");
+    let mut sites = Sites::form_with_tls(&[("berlin", 3), ("paris", 1)], &authority).await;
+    let path = format!("_quorate/above/{LEVEL}/known-certificates");
+    let known = async |sites: &Sites| {
+        let text = cli(sites, "berlin").wait_for_output(&["value", "get", &path], " paris").await;
+        text.lines().find(|line| line.contains(" paris")).map(str::to_owned)
+    };
+    let first = known(&sites).await;
+    let until = SystemTime::now() + Duration::from_secs(30);
+    let _ = authority.issue(&Subject { until, ..node("paris") });
+    sites.site_mut("paris").kill_and_restart(&["n1"]);
+    wait_until("berlin to know the new certificate", async || known(&sites).await != first).await;
+    wait_until("it to expire", async || SystemTime::now() > until + Duration::from_secs(1)).await;
+
+    let leader = sites.site("berlin").primary().await;
+    let other = sites.site("berlin").others(&leader)[0].to_owned();
+    sites.site_mut("berlin").agent_mut(&leader).sigkill();
+    sites.site("berlin").wait_for_new_primary(&other, &leader).await;
+    // The write needs both sites.
+    sites.quorum().await;
+    sites.client("berlin").put_value("a", "1").await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -12,6 +12,7 @@
 mod calls;
 mod fenced_store;
 mod gateway;
+mod known_sites;
 mod report;
 mod runtime;
 mod seat;

@@ -38,8 +38,8 @@ use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 use uuid::Uuid;
 
 use super::{
-    ClusterAbove, ClusterBelow, SeatEndpoints, SeatTls, fenced_store::FencedStore, report, runtime::SeatRuntime,
-    seat_store::SeatStore, tickets::TicketTask,
+    ClusterAbove, ClusterBelow, SeatEndpoints, SeatTls, fenced_store::FencedStore, known_sites::KnownSites, report,
+    runtime::SeatRuntime, seat_store::SeatStore, tickets::TicketTask,
 };
 
 /// Error text for a site that has left and no longer takes part.
@@ -73,18 +73,20 @@ pub(super) async fn run(
     let id =
         if config.rejoin == 0 { below.handle.cluster().unwrap_or_default().0 } else { Uuid::new_v4().into_bytes() };
     let departure = (backend.clone(), format!("{prefix}/left"));
-    let epoch = leadership.epoch();
+    let (epoch, known) = (leadership.epoch(), above.0.tls.known.clone());
     let opened = spawn_blocking(move || {
         delete_former_memberships(&*task_backend, &root, &task_prefix)?;
         if task_backend.get(&format!("{task_prefix}/left"))?.is_some() {
             return Err(io::Error::other(LEFT_ERROR));
         }
         let ids = load_or_create_identity(&*task_backend, &task_prefix, NodeId(id))?;
+        let known = KnownSites::load(known, task_backend.clone(), &task_prefix)?;
         let (seat_store, state) = SeatStore::open(task_backend, task_prefix)?;
-        Ok::<_, io::Error>((ids, seat_store.next_seat_number(epoch)?, seat_store, state))
+        Ok::<_, io::Error>((ids, seat_store.next_seat_number(epoch)?, seat_store, state, known))
     });
-    let (ids, number, seat_store, state) =
+    let (ids, number, seat_store, state, known) =
         opened.await.map_err(|join_error| join_error.to_string())?.map_err(to_text)?;
+    let known = AbortOnDropHandle::new(tokio::spawn(known.save_changes()));
     let shared = shared_features(&below.handle, config.features()).await.map_err(|error| error.to_string())?;
     let missing = state.durable.features_used.without(config.features());
     if !missing.is_empty() {
@@ -153,7 +155,7 @@ pub(super) async fn run(
     stopping.cancel();
     ended.cancel();
     let _ = writer.await;
-    drop((tickets, report, sampling, feature_task, seat_runtime));
+    drop((tickets, report, sampling, feature_task, known, seat_runtime));
     match exit {
         Ok(DriverExit::Over | DriverExit::Cancelled | DriverExit::StorageFailed | DriverExit::Damaged) => Ok(()),
         Ok(DriverExit::Departed { .. } | DriverExit::Superseded) => {

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!   identity, promises, halted, views, peers     one value each
+//!   known-certificates                           see `known_sites`
 //!   number                                       the number of the last seat
 //!   log                                          the number of the present log
 //!   log/<number>/state/<piece>                   its state at the beginning

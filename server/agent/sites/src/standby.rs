@@ -33,7 +33,7 @@ const TRUST_PROBLEM: &str = "(trust)";
 #[derive(Clone, Debug)]
 pub struct SeatTls {
     config: Arc<Config>,
-    known: KnownCertificates,
+    pub(super) known: KnownCertificates,
     tls: Arc<Mutex<Option<PeerTls>>>,
 }
 

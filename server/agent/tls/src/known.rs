@@ -39,16 +39,36 @@ struct Inner {
     is_dirty: bool,
 }
 
+impl Inner {
+    /// Returns whether that changes anything.
+    fn insert(&mut self, names: String, hash: String) -> bool {
+        let has_room = self.fingerprints.len() < MAX_FINGERPRINTS || self.fingerprints.contains_key(&names);
+        has_room && self.fingerprints.insert(names, hash.clone()) != Some(hash)
+    }
+}
+
 impl KnownCertificates {
     /// Loads the fingerprints from the data folder.
     #[must_use]
     pub fn load(folder: &Path) -> Self {
-        let text = fs::read_to_string(folder.join(FILE)).unwrap_or_default();
+        let known = Self::default();
+        known.add_lines(&fs::read_to_string(folder.join(FILE)).unwrap_or_default());
+        known
+    }
+
+    /// Adds the fingerprints in a text from [`Self::lines`]. They replace those with the same names.
+    pub fn add_lines(&self, text: &str) {
         let lines = text.lines().map(str::trim).filter(|line| !line.starts_with('#'));
-        let fingerprints = lines.filter_map(|line| line.split_once(' '));
-        let fingerprints =
-            fingerprints.take(MAX_FINGERPRINTS).map(|(hash, names)| (names.to_owned(), hash.to_lowercase())).collect();
-        Self(Arc::new(Mutex::new(Inner { fingerprints, is_dirty: false })))
+        let mut inner = lock(&self.0);
+        for (hash, names) in lines.filter_map(|line| line.split_once(' ')) {
+            inner.insert(names.to_owned(), hash.to_lowercase());
+        }
+    }
+
+    /// Returns a line for each fingerprint, with its names.
+    #[must_use]
+    pub fn lines(&self) -> String {
+        lock(&self.0).fingerprints.iter().fold(String::new(), |text, (names, hash)| text + hash + " " + names + "\n")
     }
 
     /// Writes the file if the fingerprints have changed. Blocks.
@@ -56,14 +76,11 @@ impl KnownCertificates {
     /// # Errors
     /// [`StoreError`]. The next call tries again.
     pub fn save(&self, folder: &Path) -> Result<(), StoreError> {
-        let text = {
-            let mut inner = lock(&self.0);
-            // A certificate that is recorded during the write sets the flag again.
-            if !std::mem::replace(&mut inner.is_dirty, false) {
-                return Ok(());
-            }
-            inner.fingerprints.iter().fold(HEADER.to_owned(), |text, (names, hash)| text + hash + " " + names + "\n")
-        };
+        // A certificate that is recorded during the write sets the flag again.
+        if !std::mem::replace(&mut lock(&self.0).is_dirty, false) {
+            return Ok(());
+        }
+        let text = HEADER.to_owned() + &self.lines();
         replace(folder, FILE, text.as_bytes()).inspect_err(|_| lock(&self.0).is_dirty = true)
     }
 
@@ -71,11 +88,8 @@ impl KnownCertificates {
     pub(super) fn record(&self, certificate: &CertificateDer<'_>) {
         let (names, hash) = (dns_names(certificate).join(" "), hex(&sha256(certificate)));
         let mut inner = lock(&self.0);
-        let has_room = inner.fingerprints.len() < MAX_FINGERPRINTS || inner.fingerprints.contains_key(&names);
-        if has_room && inner.fingerprints.get(&names) != Some(&hash) {
-            inner.fingerprints.insert(names, hash);
-            inner.is_dirty = true;
-        }
+        let is_new = inner.insert(names, hash);
+        inner.is_dirty |= is_new;
     }
 
     /// Whether this is the last certificate with these names that was valid when it was shown.
