@@ -338,6 +338,11 @@ database_test_redis_changes_roles() {
 }
 
 install_redis_role() { cp "$HERE/../examples/redis/redis-role" "$R"; }
+# redis_of_the_guide ENVIRONMENT: prints the guide's definition with these entries in `environment`.
+redis_of_the_guide() {
+  sed -n '/test: file redis.toml/,/^min_ready/p' "$HERE/../../docs/guides/promoted-roles.md" |
+    sed "1,2d; s,redis-role,$R/&,; s|REDISCLI_AUTH = \"\"|$1|"
+}
 
 redis_test_agent_with_the_script_starts_unpromoted_and_keeps_the_time() {
   local node time definition="[services.db]
@@ -388,8 +393,7 @@ redis_test_script_tells_two_databases_apart() {
   printf '%s\n' "include $R/common.conf" 'port 6380' 'replicaof 127.0.0.1 1' >"$R/a.conf"
   name_machines
   start_cluster
-  sed -n '/test: file redis.toml/,/^min_ready/p' "$HERE/../../docs/guides/promoted-roles.md" |
-    sed "1,2d; s,redis-role,$R/&,; 3a environment = { REDISCLI_AUTH = 'a \"b', REDIS_PORT = '6381', REDIS_DIR = '/var/lib/redis/b' }" | apply
+  redis_of_the_guide "REDISCLI_AUTH = 'a \"b', REDIS_PORT = '6381', REDIS_DIR = '/var/lib/redis/b'" | apply
   apply <<<"[services.a]
     ocf = { agent = 'heartbeat:redis', parameters = { config = '$R/a.conf', port = '6380', socket_name = 'a.sock' } }
     placement.instances = 3
@@ -397,6 +401,7 @@ redis_test_script_tells_two_databases_apart() {
   await says '^[0-9]+ ' on n3 redis-cli -p 6380 get quorate:time
   await says '^[0-9]+ ' on n3 redis-cli -p 6381 -a 'a "b' get quorate:time
   says NOAUTH on n3 redis-cli -p 6381 ping
+  on n3 pgrep -u redis -f 'redis-server.*6381'
   on n2 test -e /var/lib/redis/a/quorate-6380.has-role
   on n1 test -e /var/lib/redis/b/quorate-6381.has-role
 }
@@ -432,7 +437,8 @@ redis_test_keeps_replicated_writes_while_all_disks_are_full() {
   for node in n1 n2 n3; do mount -t tmpfs -o size=4m none "$R/$node.disk/var/lib/redis"; done
   name_machines
   start_cluster
-  sed -n '/test: file redis.toml/,/^min_ready/p' "$HERE/../../docs/guides/promoted-roles.md" | sed "1,2d; s,redis-role,$R/&," | apply
+  export REDISCLI_AUTH=secret
+  redis_of_the_guide "REDISCLI_AUTH = 'secret'" | apply
   await is '[.recovery.replicas[] | select(.score and (.out_of_sync | not))] | length == 3' recovery
   old=$(promoted_node)
   await says 'state=online.*state=online' on "$old" sh -c 'redis-cli info replication | xargs'
@@ -456,6 +462,7 @@ redis_test_script_stamps_only_its_primary() {
   exits 1 'needs appendonly yes' role score
   on n1 redis-cli -n 3 set existing data
   on n1 redis-cli shutdown save
+  export REDISCLI_AUTH=secret
   role start &
   await says '^1$' role score
   on n1 redis-cli config set busy-reply-threshold 1
@@ -497,6 +504,8 @@ redis_test_script_loads_existing_data_or_refuses_to_start() {
   await on n1 redis-cli -e set key kept
   on n1 redis-cli shutdown save
   cp "$folder/old.rdb" "$R"
+  exits 1 'needs a password' role start
+  export REDISCLI_AUTH=secret
   exits 1 'without the data in /var/lib/redis/old.rdb' role start
   exits 1 'set REDIS_DIR' role start --dir /srv
   exits 1 'only to loopback' role start --bind 127.0.0.1 -::1
@@ -510,6 +519,7 @@ redis_test_script_loads_existing_data_or_refuses_to_start() {
     on n1 redis-cli shutdown save
   done
 
+  unset REDISCLI_AUTH
   rm -r "${folder:?}"/* && cp "$R/old.rdb" "$folder"
   printf '%s\n' 'dir /var/lib/redis' "DBFILENAME 'old.rdb'" 'appendonly yes' >"$R/redis.conf"
   printf '%s\n' "include $R/redis.conf" 'bind 127.0.0.1 -::1' >"$R/local.conf"
@@ -529,6 +539,7 @@ redis_test_script_ranks_a_primary_first_that_has_refused_its_stamps() {
   install_redis_role
   own_folder /var/lib/redis redis
   power n1 on
+  export REDISCLI_AUTH=secret
   role start &
   await role ready
   QUORATE_HAS_ROLE=1 role promote
@@ -553,6 +564,7 @@ redis_test_script_keeps_its_time_running_after_a_clock_was_set_back() {
   install_redis_role
   own_folder /var/lib/redis redis
   power n1 on
+  export REDISCLI_AUTH=secret
   role start &
   await role ready
   role promote
@@ -567,6 +579,7 @@ redis_test_script_gives_no_score_without_its_time() {
   install_redis_role
   own_folder /var/lib/redis redis
   power n1 on
+  export REDISCLI_AUTH=secret
   role start --rename-command EVAL '' &
   await role ready
   exits 1 'the command EVAL' role score
