@@ -59,6 +59,9 @@ pub enum Fault {
     /// The peer uses TLS, but this end does not.
     #[error("it speaks TLS, this side speaks plain text")]
     SpeaksTls,
+    /// The peer is on this machine, shows no certificate, and runs as the user with this uid.
+    #[error("it runs as another user of this machine (uid {0}): without TLS, all agents here need the same user")]
+    OtherUser(u32),
     /// The peer rejected the certificate of this end, for this reason.
     #[error("it refused this side's certificate: {0}")]
     Refused(&'static str),
@@ -101,6 +104,7 @@ impl Fault {
             Self::BadCertificate(_) => "BadCertificate",
             Self::PlainText => "PlainText",
             Self::SpeaksTls => "SpeaksTls",
+            Self::OtherUser(_) => "OtherUser",
             Self::Refused(_) => "Refused",
             Self::ExposedKey(_) => "ExposedKey",
             Self::Protocol(_) => "Protocol",

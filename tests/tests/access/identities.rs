@@ -92,7 +92,49 @@ async fn a15_accounts_do_not_share_the_request_ids_of_sessions() {
 
 /// Tests that call as another user.
 mod as_root {
+    use rustix::{process::Uid, thread::set_thread_uid};
+    use tokio::{io::copy_bidirectional, net::TcpStream};
+
     use super::*;
+
+    const OTHER_USER: &str = "another user of this machine (uid 65534)";
+
+    #[tokio::test]
+    async fn a18_agent_of_another_user_is_turned_away() {
+        let mut cluster = form(Plan::new(1).with_quorum()).await;
+        let seed = cluster.agent("n1").spec().peers[0].1.clone();
+        // The capability lets it use the folders of the test.
+        let launcher = "setpriv --reuid=65534 --inh-caps=+dac_override --ambient-caps=+dac_override";
+        let _guest = cluster.add("guest", |spec| {
+            (spec.seeds, spec.launcher) = (vec![seed], launcher.split(' ').map(str::to_owned).collect());
+            spec.flags.clear();
+        });
+        cluster.agent("n1").wait_for_log(&["peer turned away", OTHER_USER]).await;
+        cluster.agent("n1").wait_for_members(&["n1"]).await;
+    }
+
+    #[tokio::test]
+    async fn a18_agent_gives_up_a_seed_where_another_user_listens() {
+        let mut cluster = form(Plan::new(1).with_quorum()).await;
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let seed = listener.local_addr().unwrap().to_string();
+        let joiner = cluster.add("joiner", |spec| {
+            spec.seeds = vec![seed];
+            spec.flags.clear();
+        });
+        // A socket belongs to the user that accepts it. Behind it is a real agent, which does not refuse the joiner.
+        let accept = std::thread::spawn(move || {
+            set_thread_uid(Uid::from_raw(65534)).unwrap();
+            listener.accept().unwrap().0
+        });
+        wait_until("the joiner to dial", async || accept.is_finished()).await;
+        let front = accept.join().unwrap();
+        front.set_nonblocking(true).unwrap();
+        let mut front = TcpStream::from_std(front).unwrap();
+        let mut back = TcpStream::connect(&cluster.agent("n1").spec().peers[0].1).await.unwrap();
+        tokio::spawn(async move { copy_bidirectional(&mut front, &mut back).await });
+        joiner.wait_for_log(&["given up", OTHER_USER]).await;
+    }
 
     #[tokio::test]
     async fn local_users_are_known_over_the_socket_and_over_tcp() {

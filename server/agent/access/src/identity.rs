@@ -9,7 +9,7 @@ use hyper::{
 };
 use prost::Message;
 use quorate_agent_services::keys;
-use quorate_agent_transport::{LocalAddr, SocketInfo};
+use quorate_agent_transport::{LocalAddr, SocketInfo, local_user};
 use quorate_core::access::{Credentials, KeyError};
 use quorate_proto::store::v1 as pb;
 use rustix::process::geteuid;
@@ -18,7 +18,6 @@ use rustls::pki_types::CertificateDer;
 use super::{
     expiry,
     gate::{ApiTrust, Gate},
-    local_user,
 };
 
 /// Marks a call from the web page. The browser's OS user is ignored, since any page in that browser could act as this

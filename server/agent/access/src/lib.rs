@@ -20,7 +20,6 @@ mod file;
 mod gate;
 mod identity;
 mod limits;
-mod local_user;
 mod methods;
 pub mod peer_requests;
 mod permit;

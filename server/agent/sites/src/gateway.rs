@@ -3,9 +3,9 @@
 
 use std::{io, time::Duration};
 
-use quorate_agent_config::NetworkConfig;
+use quorate_agent_config::{NetworkConfig, PeerMode};
 use quorate_agent_host::problems::Subject;
-use quorate_agent_transport::TunnelCall;
+use quorate_agent_transport::{TunnelCall, local_user};
 use quorate_core::types::Network;
 use tokio::{
     io::{AsyncRead, AsyncWrite, copy_bidirectional},
@@ -54,6 +54,12 @@ pub(super) async fn listen(above: ClusterAbove, network: NetworkConfig) {
 
 async fn forward(above: &ClusterAbove, network: &Network, mut tcp: TcpStream) -> io::Result<()> {
     tcp.set_nodelay(true)?;
+    // The seat sees only this agent's user.
+    let tls = &above.0.config.tls;
+    if tls.peer.is_none() || tls.peer_mode != PeerMode::Require {
+        local_user::check_peer(tcp.peer_addr()?, tcp.local_addr()?)
+            .map_err(|fault| fault.map_or_else(|| io::ErrorKind::NotConnected.into(), io::Error::other))?;
+    }
     if above.seat().is_some() {
         return forward_to_seat(above, network, tcp).await;
     }

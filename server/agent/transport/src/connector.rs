@@ -20,7 +20,7 @@ use tokio_util::{io::InspectReader, sync::CancellationToken};
 
 use super::{
     http2::{self, MAX_MESSAGE_BYTES, Sender},
-    outdated,
+    local_user, outdated,
     socket::Socket,
 };
 
@@ -110,7 +110,8 @@ pub(super) async fn connect_once(
     let (faults, cancel) = (Faults::default(), target.cancel.child_token());
     let cancel_guard = cancel.clone().drop_guard();
     let scheme = if tls.is_some() { "https" } else { "http" };
-    let (stream, local_ip) = open(dns, target.address, tls, cancel, faults.clone()).await?;
+    let is_plain = tls.is_none();
+    let (stream, local) = open(dns, target.address, tls, cancel, faults.clone()).await?;
     let names = stream.peer_names();
     // Without the scope of an IPv6 address, which a URI cannot have.
     let remote = SocketAddr::new(stream.get_ref().remote().ip(), stream.get_ref().remote().port());
@@ -131,8 +132,12 @@ pub(super) async fn connect_once(
             return Err(no_response());
         }
     };
+    if is_plain {
+        local_user::check_peer(remote, local)
+            .map_err(|fault| fault.map_or(CallError::NoResponse, CallError::Untrusted))?;
+    }
     cancel_guard.disarm();
-    Ok(PeerConnection { client: client.max_decoding_message_size(MAX_MESSAGE_BYTES), names, local_ip })
+    Ok(PeerConnection { client: client.max_decoding_message_size(MAX_MESSAGE_BYTES), names, local_ip: local.ip() })
 }
 
 /// Opens a connection up to the end of the TLS handshake. Also returns the address of this end.
@@ -142,9 +147,9 @@ async fn open(
     tls: Option<Arc<ClientConfig>>,
     cancel: CancellationToken,
     faults: Faults,
-) -> Result<(Stream<Socket>, IpAddr), CallError> {
+) -> Result<(Stream<Socket>, SocketAddr), CallError> {
     let tcp = dns.connect(address).await?;
-    let local_ip = tcp.local_addr()?.ip();
+    let local = tcp.local_addr()?;
     let socket = Socket::dialled(tcp, cancel)?;
     socket.limit_unsent(http2::MAX_UNSENT_BYTES);
     let stream = match tls {
@@ -155,7 +160,7 @@ async fn open(
             Err(error) => return Err(Fault::of_io(&error).map_or_else(|| error.into(), CallError::Untrusted)),
         },
     };
-    Ok((stream, local_ip))
+    Ok((stream, local))
 }
 
 /// Returns a function that takes all bytes of a connection, and a receiver of the first ones.

@@ -18,6 +18,7 @@ use tokio_rustls::TlsAcceptor;
 
 use super::{
     connection::Connection,
+    local_user,
     refusals::Refusals,
     socket::{LocalAddr, Socket, SocketInfo},
 };
@@ -49,6 +50,8 @@ type ConfigFn = dyn Fn() -> Option<Arc<ServerConfig>> + Send + Sync;
 pub struct ProtocolGuard {
     tls: Option<Arc<ConfigFn>>,
     accepts_plain: Arc<dyn Fn(&SocketInfo) -> bool + Send + Sync>,
+    /// Whether only this agent's own user may speak plain text on this machine.
+    is_for_peers: bool,
     refusals: Refusals,
 }
 
@@ -56,7 +59,7 @@ impl ProtocolGuard {
     /// Creates a guard that accepts only plain text.
     #[must_use]
     pub fn plain(refusals: Refusals) -> Self {
-        Self { tls: None, accepts_plain: Arc::new(|_| true), refusals }
+        Self { tls: None, accepts_plain: Arc::new(|_| true), is_for_peers: false, refusals }
     }
 
     /// Creates a guard for TLS, with the configuration that `config` returns for each connection. Plain text is
@@ -68,15 +71,16 @@ impl ProtocolGuard {
         refusals: Refusals,
     ) -> Self {
         let accepts_plain = Arc::new(move |socket: &SocketInfo| socket.is_local() && accepts_local());
-        Self { tls: Some(Arc::new(config)), accepts_plain, refusals }
+        Self { tls: Some(Arc::new(config)), accepts_plain, is_for_peers: false, refusals }
     }
 
     /// Creates the guard for peers: TLS once the node has a certificate, and plain text unless TLS is required.
-    pub(super) fn peers(tls: PeerTls, refusals: Refusals) -> Self {
-        let accepts_plain = tls.mode() != PeerMode::Require;
+    pub(super) fn peers(tls: Option<PeerTls>, refusals: Refusals) -> Self {
+        let accepts_plain = tls.as_ref().is_none_or(|tls| tls.mode() != PeerMode::Require);
         Self {
-            tls: Some(Arc::new(move || tls.server_config())),
+            tls: tls.map(|tls| Arc::new(move || tls.server_config()) as Arc<ConfigFn>),
             accepts_plain: Arc::new(move |_| accepts_plain),
+            is_for_peers: true,
             refusals,
         }
     }
@@ -85,9 +89,9 @@ impl ProtocolGuard {
     pub(super) async fn admit(&self, mut socket: Socket) -> Option<Connection> {
         let remote = socket.remote();
         // The kernel protects a Unix socket, and names its user.
-        if let LocalAddr::Unix { .. } = socket.info().local {
+        let LocalAddr::Tcp(local) = socket.info().local else {
             return Some(Connection::new(Stream::plain(socket, Faults::default())));
-        }
+        };
         let head = socket.head().await.ok()?.to_vec();
         let is_tls = *head.first()? == TLS_HANDSHAKE;
         let result = match self.tls.as_ref().filter(|_| is_tls).and_then(|config| config()) {
@@ -98,6 +102,9 @@ impl ProtocolGuard {
             None if !(self.accepts_plain)(socket.info()) => {
                 refuse(socket, if head.starts_with(HTTP2_PREFIX) { SPEAKS_TLS } else { HTTP1_SPEAKS_TLS }).await;
                 Err(Some(Fault::PlainText))
+            }
+            None if self.is_for_peers => {
+                local_user::check_peer(remote, local).map(|()| Stream::plain(socket, Faults::default()))
             }
             None => Ok(Stream::plain(socket, Faults::default())),
             Some(config) => accept_tls(config, socket).await,

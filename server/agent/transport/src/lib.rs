@@ -23,6 +23,7 @@ mod http2;
 mod incoming;
 mod limits;
 mod listener;
+pub mod local_user;
 mod outdated;
 mod ping;
 mod queue;

@@ -26,6 +26,7 @@ use tokio_util::{
 
 use super::{
     limits::{AdmissionFlag, Probation},
+    local_user,
     ping::Pinger,
 };
 
@@ -64,7 +65,7 @@ impl SocketInfo {
     #[must_use]
     pub fn is_local(&self) -> bool {
         match self.local {
-            LocalAddr::Tcp(local) => self.remote.ip().to_canonical().is_loopback() || self.remote.ip() == local.ip(),
+            LocalAddr::Tcp(local) => local_user::is_local(self.remote, local),
             LocalAddr::Unix { .. } => true,
         }
     }

@@ -9,6 +9,8 @@ use std::{
 };
 
 use procfs::net::{TcpNetEntry, TcpState, tcp, tcp6};
+use quorate_tls::Fault;
+use rustix::process::geteuid;
 use socket2::{Domain, Protocol, Socket, Type};
 
 const AF_NETLINK: i32 = 16;
@@ -19,9 +21,30 @@ const IPPROTO_TCP: u8 = 6;
 const ESTABLISHED: u8 = 1;
 
 /// Returns the uid of the client; none if the client is not on this machine, or has closed the connection.
-pub(super) fn uid(client: SocketAddr, server: SocketAddr) -> Option<u32> {
+#[must_use]
+pub fn uid(client: SocketAddr, server: SocketAddr) -> Option<u32> {
     let [client, server] = [client, server].map(canonical);
     query_sock_diag(client, server).unwrap_or_else(|_| search_proc(client, server))
+}
+
+/// Returns whether both ends of a connection are on this machine.
+pub(super) fn is_local(remote: SocketAddr, local: SocketAddr) -> bool {
+    remote.ip().to_canonical().is_loopback() || remote.ip() == local.ip()
+}
+
+/// Checks a peer that shows no certificate. On this machine, it must run as the user of this agent (A18). Either end may
+/// have dialled, once the other one has accepted the connection.
+///
+/// # Errors
+/// The fault, or none if the peer has closed the connection.
+pub fn check_peer(remote: SocketAddr, local: SocketAddr) -> Result<(), Option<Fault>> {
+    if !is_local(remote, local) {
+        return Ok(());
+    }
+    match uid(remote, local).ok_or(None)? {
+        uid if uid == geteuid().as_raw() => Ok(()),
+        uid => Err(Some(Fault::OtherUser(uid))),
+    }
 }
 
 fn canonical(address: SocketAddr) -> SocketAddr {
@@ -85,7 +108,7 @@ mod tests {
         let server = listener.local_addr().unwrap();
         let stream = TcpStream::connect(server).unwrap();
         let (_accepted, client) = listener.accept().unwrap();
-        let own = Some(rustix::process::geteuid().as_raw());
+        let own = Some(geteuid().as_raw());
         assert_eq!([uid(client, server), search_proc(client, server)], [own; 2]);
         stream.shutdown(std::net::Shutdown::Both).unwrap();
         drop(stream);
