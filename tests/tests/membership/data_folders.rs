@@ -36,11 +36,17 @@ async fn u5_restored_data_folder_is_moved_aside() {
 #[tokio::test]
 async fn u5_clone_is_refused_while_original_runs() {
     let mut cluster = Plan::new(3).flags(&LONG_TIMEOUTS).form_quorate().await;
-    let (view, probe) = (cluster.agree_all().await, Probe::start(&cluster));
-    let data = cluster.agent("n2").spec().data.clone();
+    let view = cluster.agree_all().await;
+    // The files of an agent that writes meanwhile would be from different moments, and so be damaged.
+    let (data, snapshot) = (cluster.agent("n2").spec().data.clone(), tempfile::tempdir().unwrap());
+    cluster.agent("n2").sigstop();
+    copy(&data, &snapshot.path().join("n2"));
+    cluster.agent("n2").sigcont();
+    cluster.quorum_all().await;
+    let probe = Probe::start(&cluster);
     let mut clone = cluster.add("clone", |spec| {
         spec.name = "n2".to_owned();
-        copy(&data, &spec.data);
+        copy(&snapshot.path().join("n2"), &spec.data);
     });
     clone.wait_for_log(&["WARN", "refused by a peer", "NameTaken"]).await;
     for (name, expected) in
