@@ -42,8 +42,8 @@ impl Client {
         self.unary(request, |a, r| async move { a.access().set_space(r).await }).await
     }
 
-    /// Changes the mode. Enforcement ends after `trial` (1 s to 24 h; default 10 minutes) unless it is confirmed.
-    /// Repeated when needed. Reasons: `BAD_REQUEST`, `CLUSTER_STATE` when this client would lose `root`.
+    /// Changes the mode of the cluster. Agents ignore `trial`: the mode does not change by itself. Repeated when needed.
+    /// Reasons: `BAD_REQUEST`; `CLUSTER_STATE` when this client would lose `root`, or the agent's configuration enforces the rules.
     pub async fn set_access_mode(
         &self,
         mode: v1::AccessMode,
@@ -53,7 +53,7 @@ impl Client {
         self.unary(request, |a, r| async move { a.access().set_access_mode(r).await }).await
     }
 
-    /// Keeps the rules enforced. Repeated when needed. Reasons: `CLUSTER_STATE` when they are not enforced.
+    /// Checks that the rules are enforced. Repeated when needed. Reasons: `CLUSTER_STATE` when they are not enforced.
     pub async fn confirm_access_mode(&self) -> Result<v1::ConfirmAccessModeResponse, Error> {
         self.unary(v1::ConfirmAccessModeRequest {}, |a, r| async move { a.access().confirm_access_mode(r).await }).await
     }

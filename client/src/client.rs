@@ -269,6 +269,14 @@ impl Client {
         self.unary(message, |a, r| async move { a.admin().set_setting(r).await }).await
     }
 
+    /// Forms a new cluster, unless the agent has one. Blocks until it has, for 10 s at most. Repeated when needed. Reasons:
+    /// `CLUSTER_STATE` when the agent only joins clusters, or too few nodes have met.
+    pub async fn form_cluster(&self) -> Result<v1::FormClusterResponse, Error> {
+        let limits = self.pool.limits(self.call_timeout.max(FORCE_TIMEOUT));
+        let form = |a: Attempt, r| async move { a.quorum().form_cluster(r).await };
+        self.unary_with_limits(limits, v1::FormClusterRequest {}, form).await.result
+    }
+
     /// Forms a new cluster after a disaster, from the data of the node at this client's single endpoint. With
     /// `dry_run`, only reports the effects and losses. The schema says when this is appropriate.
     ///

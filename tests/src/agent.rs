@@ -111,6 +111,10 @@ impl Spec {
             Some(inside) => in_namespace(&inside.namespace, program),
             None => launcher_command(&self.launcher, program),
         };
+        if self.inside.is_some() {
+            // These tests are about networks. Variables, unlike flags, do not stop an agent of the previous release.
+            command.envs([("QUORATE_PEER_INSECURE_PLAIN_TEXT", "on"), ("QUORATE_UNSAFE_FORM_AT_START", "on")]);
+        }
         command.args(["run", "--die-with-parent", &std::process::id().to_string()]);
         command.args(["--cluster", &self.cluster, "--node-name", &self.name]).arg("--data-dir").arg(&self.data);
         command.args(["--api-listen", &self.api, "--http-listen", &self.http]);

@@ -28,7 +28,7 @@ use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
 use self::access::ACCESS_EXAMPLES;
-pub use self::access::{AccessAction, AccessArgs, CertificateAction, KeyAction, SpaceAction};
+pub use self::access::{AccessAction, AccessArgs, CertificateAction, GrantArgs, KeyAction, SpaceAction};
 use self::admission::NODE_EXAMPLES;
 pub use self::admission::NodeAction;
 pub use self::backup::{BackupArgs, ForceArgs, RestoreArgs};
@@ -233,6 +233,8 @@ pub enum Command {
     /// Restore the cluster database from a backup while the cluster runs
     #[command(after_help = RESTORE_EXAMPLES)]
     Restore(RestoreArgs),
+    /// Form a new cluster, once; machines that `quorated init` has set up do that by themselves
+    Form,
     /// After a disaster: form a new cluster from the data of one voter
     #[command(after_help = FORCE_EXAMPLES)]
     ForceNewCluster(ForceArgs),

@@ -16,12 +16,15 @@ mod explain;
 mod fence;
 mod follow_events;
 mod force;
+mod form;
 mod free;
+mod grant;
 mod held_session;
 mod history;
 mod import;
 mod links;
 mod lock;
+mod lockouts;
 mod logs;
 mod maintenance;
 mod man;
@@ -73,6 +76,7 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
         | Command::Links(_)
         | Command::Upgrade(_)
         | Command::Leave(_)
+        | Command::Form
         | Command::ForceNewCluster(_) => App::without_warnings(&cli.global)?,
         _ => App::new(&cli.global)?,
     };
@@ -115,6 +119,7 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
         Command::Upgrade(args) => upgrade::run(app, args, cli.global).await,
         Command::Backup(args) => backup::run(app, args).await,
         Command::Restore(args) => restore::run(app, args).await,
+        Command::Form => form::run(app).await,
         Command::ForceNewCluster(args) => force::run(app, args).await,
         Command::Lock(args) => lock::run(app, args).await,
         Command::Elect(args) => elect::run(app, args).await,

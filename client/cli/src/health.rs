@@ -30,8 +30,6 @@ pub struct Health {
     pub services: Option<Services>,
     /// The clusters of clusters above, the nearest first.
     pub levels: Vec<LevelSummary>,
-    /// The end of a trial of access rules.
-    pub trial_end: Option<prost_types::Timestamp>,
     /// The response to take the summary from, with its endpoint.
     best: (String, AgentView),
 }
@@ -43,7 +41,7 @@ impl Health {
         let Some((endpoint, view)) = best else { return Err(agent::combined_error(reports)) };
         let problems = find::problems(endpoint, view, &reports);
         let best = (endpoint.to_owned(), view.clone());
-        Ok(Self { reports, problems, services: None, levels: Vec::new(), trial_end: None, best })
+        Ok(Self { reports, problems, services: None, levels: Vec::new(), best })
     }
 
     /// Adds the services, and a problem for services that should run but do not.

@@ -6,6 +6,8 @@ use clap::ValueEnum;
 use quorate::v1;
 use serde::{Deserialize, Serialize};
 
+use crate::args::GrantArgs;
+
 /// All accounts and spaces.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -72,6 +74,52 @@ pub fn space_message(path: String, owner: String, group: Option<String>, others:
 }
 
 impl Rules {
+    /// Adds rights and groups to an account. A credential without an account gets one.
+    #[expect(clippy::unnecessary_wraps, reason = "the counterpart of `revoke`")]
+    pub fn grant(&mut self, GrantArgs { who, rights, groups }: &GrantArgs) -> Result<(), String> {
+        let name = self.account_of(who).unwrap_or_else(|| self.add_account(who));
+        let account = self.accounts.entry(name).or_default();
+        account.may.extend(rights.iter().cloned());
+        account.groups.extend(groups.iter().cloned());
+        Ok(())
+    }
+
+    /// Takes rights and groups from an account. One that it does not have is an error, since it may be mistyped.
+    pub fn revoke(&mut self, GrantArgs { who, rights, groups }: &GrantArgs) -> Result<(), String> {
+        let account = self.account_of(who).and_then(|name| self.accounts.get_mut(&name));
+        let account = account.ok_or_else(|| format!("the rules have no account for {who:?}: see `quorate access`"))?;
+        for (list, taken) in [(&mut account.may, rights), (&mut account.groups, groups)] {
+            if let Some(missing) = taken.iter().find(|entry| !list.contains(entry)) {
+                return Err(format!("the account of {who:?} does not have {missing:?}: see `quorate access`"));
+            }
+            list.retain(|entry| !taken.contains(entry));
+        }
+        Ok(())
+    }
+
+    /// Returns the account with this name or credential.
+    pub fn account_of(&self, who: &str) -> Option<String> {
+        let is_match =
+            |(name, account): &(&String, &Account)| *name == who || account.shows.iter().any(|shown| shown == who);
+        self.accounts.iter().find(is_match).map(|(name, _)| name.clone())
+    }
+
+    /// Adds an account without rights, and returns its name. That of a credential is its last part.
+    fn add_account(&mut self, who: &str) -> String {
+        if !who.contains(':') || who.starts_with("service:") {
+            return who.to_owned();
+        }
+        let last = who.rsplit([':', '/']).next().unwrap_or_default();
+        let base: String = last.chars().filter(|c| c.is_ascii_alphanumeric() || "._-@".contains(*c)).take(32).collect();
+        // These two accounts exist without being listed.
+        let is_free =
+            |name: &String| !["", "anonymous", "root"].contains(&&**name) && !self.accounts.contains_key(name);
+        let mut names = std::iter::once(base.clone()).chain((2_u32..).map(|number| format!("{base}-{number}")));
+        let name = names.find(is_free).unwrap_or_default();
+        self.accounts.insert(name.clone(), Account { shows: vec![who.to_owned()], ..Account::default() });
+        name
+    }
+
     /// Reads a file. The error names the line.
     pub fn parse(text: &str) -> Result<Self, String> {
         toml::from_str(text).map_err(|error| {
@@ -146,6 +194,21 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
+
+    #[test]
+    fn grant_gives_a_credential_its_own_account_and_revoke_refuses_a_typo() {
+        let args =
+            |who: &str, right: &str| GrantArgs { who: who.into(), rights: vec![right.into()], groups: Vec::new() };
+        let mut rules = Rules::parse("accounts.alice.may = ['root']").unwrap();
+        for (who, right) in [("os:alice", "see"), ("os:alice", "use"), ("dns:root", "see"), ("service:web", "use")] {
+            rules.grant(&args(who, right)).unwrap();
+        }
+        rules.revoke(&args("os:alice", "see")).unwrap();
+        let expected = "[accounts]\nalice.may = ['root']\nalice-2 = { shows = ['os:alice'], may = ['use'] }\n\
+                        root-2 = { shows = ['dns:root'], may = ['see'] }\n'service:web'.may = ['use']";
+        assert_eq!(rules, Rules::parse(expected).unwrap());
+        assert!(rules.revoke(&args("os:alice", "sue")).is_err() && rules.revoke(&args("os:alcie", "use")).is_err());
+    }
 
     #[test]
     fn rules_survive_round_trip_and_errors_name_line() {

@@ -100,6 +100,13 @@ fn skipped_release(program: &v1::NodeProgram) -> Option<String> {
 }
 
 impl UpgradeStep {
+    /// Whether the agent goes from a release that lets callers without rights in to one that does not.
+    pub fn begins_to_enforce(&self) -> bool {
+        let is_lax = |version: &Option<String>| version.as_ref().is_some_and(|version| version.starts_with("0.4."));
+        // An installed program that refuses the configuration names no version.
+        self.restarts && is_lax(&self.version) && !is_lax(&self.installed_version)
+    }
+
     /// Records services that stop during this restart, and all their dependents. `running` lists the running services.
     pub fn stop(&mut self, services: &BTreeSet<String>, running: &[v1::Service]) {
         let mut pending = Vec::from_iter(services.iter().cloned());

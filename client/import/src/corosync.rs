@@ -94,10 +94,8 @@ fn totem(section: &Element, cluster: &mut Cluster) {
                 }
                 Err(_) => key.refuse("this is no number of milliseconds"),
             },
-            ("secauth" | "crypto_cipher" | "crypto_hash", "off" | "none") => key.take("asks for no TLS"),
             ("secauth" | "crypto_cipher" | "crypto_hash", _) => {
-                cluster.is_encrypted = true;
-                key.change("TLS with the cluster's own CA: start the first node, and invite the others");
+                key.change("nodes always speak TLS, and admit each other by the file `secret`");
             }
             ("ip_version", version) => {
                 cluster.prefers_ipv6 = version == "ipv6";

@@ -14,7 +14,6 @@ pub const MAX_LIST_LEN: usize = 64;
 pub struct Cluster {
     pub name: Option<String>,
     pub detect_timeout: Option<Duration>,
-    pub is_encrypted: bool,
     pub prefers_ipv6: bool,
     pub logs_debug: bool,
     /// Number of services with a promoted role.

@@ -6,12 +6,15 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use toml::Value;
+use uuid::Uuid;
 
 use crate::File;
 use crate::model::{Cluster, Count, Device, Kind, MAX_LIST_LEN, Node, Parameters, Service, Target, ranking};
 
 /// The folder in which the nodes get the files of `secrets/`.
 const SECRETS_FOLDER: &str = "/etc/quorate/secrets";
+/// The file with the secret by which the nodes admit each other.
+const SECRET_FILE: &str = "secret";
 /// The port of link 0. Each link has its own, since several may listen on all addresses.
 const FIRST_PORT: u16 = 7501;
 const MAX_SEEDS: usize = 64;
@@ -75,6 +78,9 @@ pub fn files(cluster: &Cluster, has_services: bool) -> Vec<File> {
     let file = |path: String, text: String| File { path, text };
     let mut files: Vec<_> =
         cluster.nodes.iter().map(|node| file(format!("nodes/{}.toml", node.name), agent(cluster, node))).collect();
+    if !cluster.nodes.is_empty() {
+        files.push(file(SECRET_FILE.to_owned(), format!("{}{}\n", Uuid::new_v4().simple(), Uuid::new_v4().simple())));
+    }
     if has_services {
         let head = "# Read report.txt first. Apply with `quorate service apply services.toml`.\n".to_owned();
         let text = cluster.services.iter().fold(head, |text, from| text + &service(cluster, from));
@@ -104,20 +110,14 @@ fn agent(cluster: &Cluster, node: &Node) -> String {
     let seeds = others.flat_map(|other| &other.addresses).map(|(link, host)| endpoint(host, *link));
     to.set_list("discovery.seeds", seeds.take(MAX_SEEDS).collect());
     let voters = || cluster.nodes.iter().filter(|node| !node.never_votes);
-    if !cluster.is_encrypted {
-        to.set("quorum.bootstrap_expect", voters().take(MAX_VOTERS).count() as i64);
-    } else if voters().next().is_some_and(|first| first.name == node.name) {
-        to.0 +=
-            "# Start this node first, and run `quorate node invite NODE` for the others. Then remove the next line.\n";
-        to.set("quorum.bootstrap_expect", 1);
-    } else {
-        to.0 += "# Run `quorated join INVITATION` before the first start.\n";
-    }
+    to.0 += "# Start all nodes, and run `quorate form` once on one of them.\n";
+    to.set("quorum.bootstrap_expect", voters().take(MAX_VOTERS).count() as i64);
     to.set_some("quorum.vote", node.never_votes.then_some("never"));
     to.set_time("timing.detect_timeout", cluster.detect_timeout);
-    to.set_some("tls.peer.authority", cluster.is_encrypted.then_some("cluster"));
-    // Pacemaker lets no ordinary user define a resource either.
-    to.set("access.mode", "guarded");
+    to.set("api.socket", "/run/quorate/api.sock");
+    to.set("tls.peer.authority", "cluster");
+    to.set("tls.peer.secret_file", format!("/etc/quorate/{SECRET_FILE}"));
+    to.set("tls.api.authority", "cluster");
     to.set_some("log.level", cluster.logs_debug.then_some("debug"));
     to.set_map("labels", node.labels.clone());
     let mut links: Vec<_> = node.addresses.iter().collect();

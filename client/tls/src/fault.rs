@@ -62,6 +62,9 @@ pub enum Fault {
     /// The peer is on this machine, shows no certificate, and runs as the user with this uid.
     #[error("it runs as another user of this machine (uid {0}): without TLS, all agents here need the same user")]
     OtherUser(u32),
+    /// The peer shows no certificate, and is on another machine.
+    #[error("it is on another machine: peers there need TLS")]
+    OtherMachine,
     /// The peer rejected the certificate of this end, for this reason.
     #[error("it refused this side's certificate: {0}")]
     Refused(&'static str),
@@ -105,6 +108,7 @@ impl Fault {
             Self::PlainText => "PlainText",
             Self::SpeaksTls => "SpeaksTls",
             Self::OtherUser(_) => "OtherUser",
+            Self::OtherMachine => "OtherMachine",
             Self::Refused(_) => "Refused",
             Self::ExposedKey(_) => "ExposedKey",
             Self::Protocol(_) => "Protocol",

@@ -8,7 +8,7 @@ pub struct Access {
     /// A quorate.v1.AccessMode.
     #[prost(int32, tag = "2")]
     pub mode: i32,
-    /// Set while the mode is on trial.
+    /// Written by 0.4.0 while the mode was on trial. A trial no longer ends by itself.
     #[prost(message, optional, tag = "3")]
     pub trial: ::core::option::Option<Trial>,
     /// An encoded quorate.v1.AccessRules.
@@ -246,6 +246,12 @@ pub struct Credentials {
     /// Whether the rules decide in every mode, as for changes from the web page.
     #[prost(bool, tag = "7")]
     pub strict: bool,
+    /// Whether it is on the machine of the agent that it called.
+    #[prost(bool, tag = "8")]
+    pub local: bool,
+    /// Whether it has the rights of the group `quorate` there.
+    #[prost(bool, tag = "9")]
+    pub in_group: bool,
 }
 impl ::prost::Name for Credentials {
     const NAME: &'static str = "Credentials";
@@ -1148,6 +1154,12 @@ pub struct Registry {
     /// Invitations that were not used yet.
     #[prost(message, repeated, tag = "8")]
     pub invitations: ::prost::alloc::vec::Vec<OpenInvitation>,
+    /// The cluster secrets that members have had.
+    #[prost(message, repeated, tag = "9")]
+    pub secrets: ::prost::alloc::vec::Vec<KnownSecret>,
+    /// The nodes that are evicted now, in order. A further one ends all secrets.
+    #[prost(string, repeated, tag = "10")]
+    pub evicted: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 impl ::prost::Name for Registry {
     const NAME: &'static str = "Registry";
@@ -1157,6 +1169,26 @@ impl ::prost::Name for Registry {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.store.v1.Registry".into()
+    }
+}
+/// A cluster secret.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct KnownSecret {
+    /// Identifies the secret, and does not reveal it.
+    #[prost(bytes = "vec", tag = "1")]
+    pub id: ::prost::alloc::vec::Vec<u8>,
+    /// True if a node was evicted since. The secret then admits no node.
+    #[prost(bool, tag = "2")]
+    pub ended: bool,
+}
+impl ::prost::Name for KnownSecret {
+    const NAME: &'static str = "KnownSecret";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.KnownSecret".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.KnownSecret".into()
     }
 }
 /// The key of a node.
@@ -1215,7 +1247,7 @@ impl ::prost::Name for OpenInvitation {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RegistryChange {
     /// Content of the change.
-    #[prost(oneof = "registry_change::Kind", tags = "1, 2, 3, 4, 5, 6")]
+    #[prost(oneof = "registry_change::Kind", tags = "1, 2, 3, 4, 5, 6, 7")]
     pub kind: ::core::option::Option<registry_change::Kind>,
 }
 /// Nested message and enum types in `RegistryChange`.
@@ -1241,6 +1273,9 @@ pub mod registry_change {
         /// Lets this node fetch the key of the current CA.
         #[prost(string, tag = "6")]
         Share(::prost::alloc::string::String),
+        /// Records the id of a cluster secret. The revision stays, as on a node of 0.4.0, which skips this change.
+        #[prost(bytes, tag = "7")]
+        Secret(::prost::alloc::vec::Vec<u8>),
     }
 }
 impl ::prost::Name for RegistryChange {
@@ -1394,6 +1429,9 @@ pub struct RenewRequest {
     /// Revision of the node's copy of the registry.
     #[prost(uint64, tag = "4")]
     pub revision: u64,
+    /// The id of the node's cluster secret. Empty if it has none.
+    #[prost(bytes = "vec", tag = "5")]
+    pub secret_id: ::prost::alloc::vec::Vec<u8>,
 }
 impl ::prost::Name for RenewRequest {
     const NAME: &'static str = "RenewRequest";
@@ -1556,6 +1594,8 @@ pub enum AdmissionRefusal {
     Full = 12,
     /// The caller was allowed by access rules that are no longer the newest.
     Outdated = 13,
+    /// An eviction has ended the cluster secret.
+    SecretEnded = 14,
 }
 impl AdmissionRefusal {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -1578,6 +1618,7 @@ impl AdmissionRefusal {
             Self::KeyInUse => "ADMISSION_REFUSAL_KEY_IN_USE",
             Self::Full => "ADMISSION_REFUSAL_FULL",
             Self::Outdated => "ADMISSION_REFUSAL_OUTDATED",
+            Self::SecretEnded => "ADMISSION_REFUSAL_SECRET_ENDED",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -1597,6 +1638,7 @@ impl AdmissionRefusal {
             "ADMISSION_REFUSAL_KEY_IN_USE" => Some(Self::KeyInUse),
             "ADMISSION_REFUSAL_FULL" => Some(Self::Full),
             "ADMISSION_REFUSAL_OUTDATED" => Some(Self::Outdated),
+            "ADMISSION_REFUSAL_SECRET_ENDED" => Some(Self::SecretEnded),
             _ => None,
         }
     }

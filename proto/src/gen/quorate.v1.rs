@@ -728,6 +728,8 @@ pub enum Right {
     Define = 7,
     /// The right `root`.
     Root = 8,
+    /// The right `see`, unless the caller is on the agent's machine. The method only reads who is a member, or who votes.
+    Members = 9,
 }
 impl Right {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -745,6 +747,7 @@ impl Right {
             Self::OperateService => "RIGHT_OPERATE_SERVICE",
             Self::Define => "RIGHT_DEFINE",
             Self::Root => "RIGHT_ROOT",
+            Self::Members => "RIGHT_MEMBERS",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -759,6 +762,7 @@ impl Right {
             "RIGHT_OPERATE_SERVICE" => Some(Self::OperateService),
             "RIGHT_DEFINE" => Some(Self::Define),
             "RIGHT_ROOT" => Some(Self::Root),
+            "RIGHT_MEMBERS" => Some(Self::Members),
             _ => None,
         }
     }
@@ -777,7 +781,7 @@ pub struct AccessRules {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Account {
     /// 1 to 64 letters, digits, ".", "\_", "-" or "@". Callers without an account are "anonymous", whose rights everybody
-    /// has. A service is "service:NAME", and has `see` and `use` unless the rules list this account.
+    /// has. A service is "service:NAME", and has `see` and `use` for its own paths unless the rules list this account.
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
     /// Credentials that identify it: "os:USER", "uri:URI", "dns:NAME", "sha256:FINGERPRINT", "service:NAME"; in a cluster
@@ -873,7 +877,7 @@ pub struct GetCallerResponse {
     /// The mode at the answering agent.
     #[prost(enumeration = "AccessMode", tag = "6")]
     pub mode: i32,
-    /// When the trial of that mode ends; unset without a trial.
+    /// Never set: the mode does not change by itself.
     #[prost(message, optional, tag = "7")]
     pub trial_end_time: ::core::option::Option<::prost_types::Timestamp>,
     /// When the caller's access key expires; unset without one.
@@ -895,7 +899,7 @@ pub struct GetAccessResponse {
     /// The mode at the answering agent: that of the cluster, or `access.mode` of its configuration if that is stricter.
     #[prost(enumeration = "AccessMode", tag = "3")]
     pub mode: i32,
-    /// When the trial ends; unset without a trial.
+    /// Never set: the mode does not change by itself.
     #[prost(message, optional, tag = "4")]
     pub trial_end_time: ::core::option::Option<::prost_types::Timestamp>,
     /// The rules.
@@ -957,7 +961,7 @@ pub struct SetAccessModeRequest {
     /// The new mode.
     #[prost(enumeration = "AccessMode", tag = "1")]
     pub mode: i32,
-    /// Length of the trial of ACCESS_MODE_ENFORCED: 1 s to 24 h; unset means 10 minutes.
+    /// Ignored: the mode does not change by itself.
     #[prost(message, optional, tag = "2")]
     pub trial: ::core::option::Option<::prost_types::Duration>,
 }
@@ -973,7 +977,7 @@ pub struct SetAccessModeResponse {
     /// The mode at the answering agent now.
     #[prost(enumeration = "AccessMode", tag = "3")]
     pub mode: i32,
-    /// When the trial ends; unset without a trial.
+    /// Never set: the mode does not change by itself.
     #[prost(message, optional, tag = "4")]
     pub trial_end_time: ::core::option::Option<::prost_types::Timestamp>,
 }
@@ -1171,9 +1175,7 @@ pub enum AccessMode {
     Unspecified = 0,
     /// Everybody may do everything. Agents note what the rules would refuse.
     Open = 1,
-    /// The rules decide about callers with an account. Other callers may do everything that needs neither `root` nor
-    /// `define`. Local root and the agent's own user may do everything, and so may any client certificate while the rules
-    /// have no account.
+    /// Refused in requests. Where a cluster has stored it, agents enforce the rules.
     Guarded = 2,
     /// The rules decide.
     Enforced = 3,
@@ -1444,10 +1446,11 @@ pub mod access_service_client {
                 .insert(GrpcMethod::new("quorate.v1.AccessService", "SetSpace"));
             self.inner.unary(req, path, codec).await
         }
-        /// Changes the mode. ACCESS_MODE_ENFORCED starts on trial: the previous mode returns unless ConfirmAccessMode is
-        /// called in time. Safe to retry.
+        /// Changes the mode of the cluster. It counts only at agents with `access.mode = "open"`: all others enforce the rules.
+        /// Safe to retry.
         ///
-        /// Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE (the caller would lose `root`), QUORUM_LOST, OUTCOME_UNKNOWN.
+        /// Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE (the caller would lose `root`, or the answering agent would go on to
+        /// enforce the rules), QUORUM_LOST, OUTCOME_UNKNOWN.
         pub async fn set_access_mode(
             &mut self,
             request: impl tonic::IntoRequest<super::SetAccessModeRequest>,
@@ -1472,7 +1475,7 @@ pub mod access_service_client {
                 .insert(GrpcMethod::new("quorate.v1.AccessService", "SetAccessMode"));
             self.inner.unary(req, path, codec).await
         }
-        /// Ends the trial and keeps ACCESS_MODE_ENFORCED. Safe to retry.
+        /// Checks that the answering agent enforces the rules. Safe to retry.
         ///
         /// Errors: CLUSTER_STATE (the rules are not enforced), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
         pub async fn confirm_access_mode(
@@ -1749,10 +1752,11 @@ pub mod access_service_server {
             tonic::Response<super::SetSpaceResponse>,
             tonic::Status,
         >;
-        /// Changes the mode. ACCESS_MODE_ENFORCED starts on trial: the previous mode returns unless ConfirmAccessMode is
-        /// called in time. Safe to retry.
+        /// Changes the mode of the cluster. It counts only at agents with `access.mode = "open"`: all others enforce the rules.
+        /// Safe to retry.
         ///
-        /// Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE (the caller would lose `root`), QUORUM_LOST, OUTCOME_UNKNOWN.
+        /// Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE (the caller would lose `root`, or the answering agent would go on to
+        /// enforce the rules), QUORUM_LOST, OUTCOME_UNKNOWN.
         async fn set_access_mode(
             &self,
             request: tonic::Request<super::SetAccessModeRequest>,
@@ -1760,7 +1764,7 @@ pub mod access_service_server {
             tonic::Response<super::SetAccessModeResponse>,
             tonic::Status,
         >;
-        /// Ends the trial and keeps ACCESS_MODE_ENFORCED. Safe to retry.
+        /// Checks that the answering agent enforces the rules. Safe to retry.
         ///
         /// Errors: CLUSTER_STATE (the rules are not enforced), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
         async fn confirm_access_mode(
@@ -7147,6 +7151,22 @@ pub struct ExplainQuorumResponse {
     #[prost(string, repeated, tag = "7")]
     pub advice: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
+/// Request message for FormCluster.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FormClusterRequest {}
+/// Response message for FormCluster.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FormClusterResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// Identity of the cluster (a UUID).
+    #[prost(string, tag = "2")]
+    pub cluster_uid: ::prost::alloc::string::String,
+    /// True if the node had its cluster before the call.
+    #[prost(bool, tag = "3")]
+    pub existed: bool,
+}
 /// Request message for ForceNewCluster.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ForceNewClusterRequest {
@@ -7185,8 +7205,7 @@ pub struct ForceNewClusterResponse {
 pub enum QuorumReason {
     /// The node has quorum.
     Unspecified = 0,
-    /// The cluster was never formed, because too few nodes that may vote have met. `text` says how many are required. If
-    /// `bootstrap_expect` is not set, the cluster will never form.
+    /// The cluster was never formed, or this node has not reached it. `text` says what is missing.
     NotFormed = 1,
     /// The members are agreeing on a new view.
     Transition = 2,
@@ -7498,6 +7517,37 @@ pub mod quorum_service_client {
                 .insert(GrpcMethod::new("quorate.v1.QuorumService", "ExplainQuorum"));
             self.inner.unary(req, path, codec).await
         }
+        /// Forms a new cluster, as soon as `quorum.bootstrap_expect` nodes that may vote are in the view of the answering node,
+        /// and none of them has a cluster. Changes nothing if this node has one. Machines that were set up with
+        /// `quorated init` do not need this call.
+        ///
+        /// Blocks for at most 10 s, until the node has a cluster. Safe to retry. Errors: CLUSTER_STATE with the state
+        /// "not_configured" if this node only joins clusters, or "unformed" if the time is over. The request then stands until
+        /// the agent stops.
+        pub async fn form_cluster(
+            &mut self,
+            request: impl tonic::IntoRequest<super::FormClusterRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::FormClusterResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.QuorumService/FormCluster",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.QuorumService", "FormCluster"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Forms a new cluster from the answering node's copy of the cluster database. Use it only after a disaster: when most
         /// voters are permanently lost and nothing else can restore quorum.
         ///
@@ -7615,6 +7665,20 @@ pub mod quorum_service_server {
             request: tonic::Request<super::ExplainQuorumRequest>,
         ) -> std::result::Result<
             tonic::Response<super::ExplainQuorumResponse>,
+            tonic::Status,
+        >;
+        /// Forms a new cluster, as soon as `quorum.bootstrap_expect` nodes that may vote are in the view of the answering node,
+        /// and none of them has a cluster. Changes nothing if this node has one. Machines that were set up with
+        /// `quorated init` do not need this call.
+        ///
+        /// Blocks for at most 10 s, until the node has a cluster. Safe to retry. Errors: CLUSTER_STATE with the state
+        /// "not_configured" if this node only joins clusters, or "unformed" if the time is over. The request then stands until
+        /// the agent stops.
+        async fn form_cluster(
+            &self,
+            request: tonic::Request<super::FormClusterRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::FormClusterResponse>,
             tonic::Status,
         >;
         /// Forms a new cluster from the answering node's copy of the cluster database. Use it only after a disaster: when most
@@ -7934,6 +7998,51 @@ pub mod quorum_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ExplainQuorumSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.QuorumService/FormCluster" => {
+                    #[allow(non_camel_case_types)]
+                    struct FormClusterSvc<T: QuorumService>(pub Arc<T>);
+                    impl<
+                        T: QuorumService,
+                    > tonic::server::UnaryService<super::FormClusterRequest>
+                    for FormClusterSvc<T> {
+                        type Response = super::FormClusterResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::FormClusterRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as QuorumService>::form_cluster(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = FormClusterSvc(inner);
                         let codec = crate::public_codec::PublicCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

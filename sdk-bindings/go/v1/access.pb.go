@@ -33,9 +33,7 @@ const (
 	AccessMode_ACCESS_MODE_UNSPECIFIED AccessMode = 0
 	// Everybody may do everything. Agents note what the rules would refuse.
 	AccessMode_ACCESS_MODE_OPEN AccessMode = 1
-	// The rules decide about callers with an account. Other callers may do everything that needs neither `root` nor
-	// `define`. Local root and the agent's own user may do everything, and so may any client certificate while the rules
-	// have no account.
+	// Refused in requests. Where a cluster has stored it, agents enforce the rules.
 	AccessMode_ACCESS_MODE_GUARDED AccessMode = 2
 	// The rules decide.
 	AccessMode_ACCESS_MODE_ENFORCED AccessMode = 3
@@ -200,7 +198,7 @@ func (x *AccessRules) GetSpaces() []*Space {
 type Account struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 1 to 64 letters, digits, ".", "_", "-" or "@". Callers without an account are "anonymous", whose rights everybody
-	// has. A service is "service:NAME", and has `see` and `use` unless the rules list this account.
+	// has. A service is "service:NAME", and has `see` and `use` for its own paths unless the rules list this account.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Credentials that identify it: "os:USER", "uri:URI", "dns:NAME", "sha256:FINGERPRINT", "service:NAME"; in a cluster
 	// of clusters instead "site:SITE/ACCOUNT", or "account:ACCOUNT" for that account of any site.
@@ -570,7 +568,7 @@ type GetCallerResponse struct {
 	May []string `protobuf:"bytes,5,rep,name=may,proto3" json:"may,omitempty"`
 	// The mode at the answering agent.
 	Mode AccessMode `protobuf:"varint,6,opt,name=mode,proto3,enum=quorate.v1.AccessMode" json:"mode,omitempty"`
-	// When the trial of that mode ends; unset without a trial.
+	// Never set: the mode does not change by itself.
 	TrialEndTime *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=trial_end_time,json=trialEndTime,proto3" json:"trial_end_time,omitempty"`
 	// When the caller's access key expires; unset without one.
 	ExpireTime    *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
@@ -710,7 +708,7 @@ type GetAccessResponse struct {
 	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
 	// The mode at the answering agent: that of the cluster, or `access.mode` of its configuration if that is stricter.
 	Mode AccessMode `protobuf:"varint,3,opt,name=mode,proto3,enum=quorate.v1.AccessMode" json:"mode,omitempty"`
-	// When the trial ends; unset without a trial.
+	// Never set: the mode does not change by itself.
 	TrialEndTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=trial_end_time,json=trialEndTime,proto3" json:"trial_end_time,omitempty"`
 	// The rules.
 	Rules *AccessRules `protobuf:"bytes,5,opt,name=rules,proto3" json:"rules,omitempty"`
@@ -1035,7 +1033,7 @@ type SetAccessModeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The new mode.
 	Mode AccessMode `protobuf:"varint,1,opt,name=mode,proto3,enum=quorate.v1.AccessMode" json:"mode,omitempty"`
-	// Length of the trial of ACCESS_MODE_ENFORCED: 1 s to 24 h; unset means 10 minutes.
+	// Ignored: the mode does not change by itself.
 	Trial         *durationpb.Duration `protobuf:"bytes,2,opt,name=trial,proto3" json:"trial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1094,7 +1092,7 @@ type SetAccessModeResponse struct {
 	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
 	// The mode at the answering agent now.
 	Mode AccessMode `protobuf:"varint,3,opt,name=mode,proto3,enum=quorate.v1.AccessMode" json:"mode,omitempty"`
-	// When the trial ends; unset without a trial.
+	// Never set: the mode does not change by itself.
 	TrialEndTime  *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=trial_end_time,json=trialEndTime,proto3" json:"trial_end_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -62,12 +62,13 @@ type AccessServiceClient interface {
 	//
 	// Errors: BAD_REQUEST, CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
 	SetSpace(ctx context.Context, in *SetSpaceRequest, opts ...grpc.CallOption) (*SetSpaceResponse, error)
-	// Changes the mode. ACCESS_MODE_ENFORCED starts on trial: the previous mode returns unless ConfirmAccessMode is
-	// called in time. Safe to retry.
+	// Changes the mode of the cluster. It counts only at agents with `access.mode = "open"`: all others enforce the rules.
+	// Safe to retry.
 	//
-	// Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE (the caller would lose `root`), QUORUM_LOST, OUTCOME_UNKNOWN.
+	// Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE (the caller would lose `root`, or the answering agent would go on to
+	// enforce the rules), QUORUM_LOST, OUTCOME_UNKNOWN.
 	SetAccessMode(ctx context.Context, in *SetAccessModeRequest, opts ...grpc.CallOption) (*SetAccessModeResponse, error)
-	// Ends the trial and keeps ACCESS_MODE_ENFORCED. Safe to retry.
+	// Checks that the answering agent enforces the rules. Safe to retry.
 	//
 	// Errors: CLUSTER_STATE (the rules are not enforced), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
 	ConfirmAccessMode(ctx context.Context, in *ConfirmAccessModeRequest, opts ...grpc.CallOption) (*ConfirmAccessModeResponse, error)
@@ -269,12 +270,13 @@ type AccessServiceServer interface {
 	//
 	// Errors: BAD_REQUEST, CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
 	SetSpace(context.Context, *SetSpaceRequest) (*SetSpaceResponse, error)
-	// Changes the mode. ACCESS_MODE_ENFORCED starts on trial: the previous mode returns unless ConfirmAccessMode is
-	// called in time. Safe to retry.
+	// Changes the mode of the cluster. It counts only at agents with `access.mode = "open"`: all others enforce the rules.
+	// Safe to retry.
 	//
-	// Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE (the caller would lose `root`), QUORUM_LOST, OUTCOME_UNKNOWN.
+	// Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE (the caller would lose `root`, or the answering agent would go on to
+	// enforce the rules), QUORUM_LOST, OUTCOME_UNKNOWN.
 	SetAccessMode(context.Context, *SetAccessModeRequest) (*SetAccessModeResponse, error)
-	// Ends the trial and keeps ACCESS_MODE_ENFORCED. Safe to retry.
+	// Checks that the answering agent enforces the rules. Safe to retry.
 	//
 	// Errors: CLUSTER_STATE (the rules are not enforced), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
 	ConfirmAccessMode(context.Context, *ConfirmAccessModeRequest) (*ConfirmAccessModeResponse, error)

@@ -1341,10 +1341,10 @@ const file_quorate_v1_membership_proto_rawDesc = "" +
 	"\x1fSNAPSHOT_REASON_HISTORY_DROPPED\x10\x04\x12\"\n" +
 	"\x1eSNAPSHOT_REASON_ACCESS_CHANGED\x10\x052\xc5\x04\n" +
 	"\x11MembershipService\x12H\n" +
-	"\aGetView\x12\x1a.quorate.v1.GetViewRequest\x1a\x1b.quorate.v1.GetViewResponse\"\x04\xe8\xe0\x18\x03\x12N\n" +
-	"\tListNodes\x12\x1c.quorate.v1.ListNodesRequest\x1a\x1d.quorate.v1.ListNodesResponse\"\x04\xe8\xe0\x18\x03\x12H\n" +
-	"\aGetNode\x12\x1a.quorate.v1.GetNodeRequest\x1a\x1b.quorate.v1.GetNodeResponse\"\x04\xe8\xe0\x18\x03\x12b\n" +
-	"\x0fWatchMembership\x12\".quorate.v1.WatchMembershipRequest\x1a#.quorate.v1.WatchMembershipResponse\"\x04\xe8\xe0\x18\x030\x01\x12B\n" +
+	"\aGetView\x12\x1a.quorate.v1.GetViewRequest\x1a\x1b.quorate.v1.GetViewResponse\"\x04\xe8\xe0\x18\t\x12N\n" +
+	"\tListNodes\x12\x1c.quorate.v1.ListNodesRequest\x1a\x1d.quorate.v1.ListNodesResponse\"\x04\xe8\xe0\x18\t\x12H\n" +
+	"\aGetNode\x12\x1a.quorate.v1.GetNodeRequest\x1a\x1b.quorate.v1.GetNodeResponse\"\x04\xe8\xe0\x18\t\x12b\n" +
+	"\x0fWatchMembership\x12\".quorate.v1.WatchMembershipRequest\x1a#.quorate.v1.WatchMembershipResponse\"\x04\xe8\xe0\x18\t0\x01\x12B\n" +
 	"\x05Leave\x12\x18.quorate.v1.LeaveRequest\x1a\x19.quorate.v1.LeaveResponse\"\x04\xe8\xe0\x18\x05\x12N\n" +
 	"\tEvictNode\x12\x1c.quorate.v1.EvictNodeRequest\x1a\x1d.quorate.v1.EvictNodeResponse\"\x04\xe8\xe0\x18\x05\x12T\n" +
 	"\vReadmitNode\x12\x1e.quorate.v1.ReadmitNodeRequest\x1a\x1f.quorate.v1.ReadmitNodeResponse\"\x04\xe8\xe0\x18\x05B\x82\x01\n" +

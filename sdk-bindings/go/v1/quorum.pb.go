@@ -28,8 +28,7 @@ type QuorumReason int32
 const (
 	// The node has quorum.
 	QuorumReason_QUORUM_REASON_UNSPECIFIED QuorumReason = 0
-	// The cluster was never formed, because too few nodes that may vote have met. `text` says how many are required. If
-	// `bootstrap_expect` is not set, the cluster will never form.
+	// The cluster was never formed, or this node has not reached it. `text` says what is missing.
 	QuorumReason_QUORUM_REASON_NOT_FORMED QuorumReason = 1
 	// The members are agreeing on a new view.
 	QuorumReason_QUORUM_REASON_TRANSITION QuorumReason = 2
@@ -973,6 +972,107 @@ func (x *ExplainQuorumResponse) GetAdvice() []string {
 	return nil
 }
 
+// Request message for FormCluster.
+type FormClusterRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FormClusterRequest) Reset() {
+	*x = FormClusterRequest{}
+	mi := &file_quorate_v1_quorum_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FormClusterRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FormClusterRequest) ProtoMessage() {}
+
+func (x *FormClusterRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_quorum_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FormClusterRequest.ProtoReflect.Descriptor instead.
+func (*FormClusterRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_quorum_proto_rawDescGZIP(), []int{12}
+}
+
+// Response message for FormCluster.
+type FormClusterResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Cluster state that this response reflects.
+	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// Identity of the cluster (a UUID).
+	ClusterUid string `protobuf:"bytes,2,opt,name=cluster_uid,json=clusterUid,proto3" json:"cluster_uid,omitempty"`
+	// True if the node had its cluster before the call.
+	Existed       bool `protobuf:"varint,3,opt,name=existed,proto3" json:"existed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FormClusterResponse) Reset() {
+	*x = FormClusterResponse{}
+	mi := &file_quorate_v1_quorum_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FormClusterResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FormClusterResponse) ProtoMessage() {}
+
+func (x *FormClusterResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_quorum_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FormClusterResponse.ProtoReflect.Descriptor instead.
+func (*FormClusterResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_quorum_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *FormClusterResponse) GetHeader() *ResponseHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *FormClusterResponse) GetClusterUid() string {
+	if x != nil {
+		return x.ClusterUid
+	}
+	return ""
+}
+
+func (x *FormClusterResponse) GetExisted() bool {
+	if x != nil {
+		return x.Existed
+	}
+	return false
+}
+
 // Request message for ForceNewCluster.
 type ForceNewClusterRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -986,7 +1086,7 @@ type ForceNewClusterRequest struct {
 
 func (x *ForceNewClusterRequest) Reset() {
 	*x = ForceNewClusterRequest{}
-	mi := &file_quorate_v1_quorum_proto_msgTypes[12]
+	mi := &file_quorate_v1_quorum_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -998,7 +1098,7 @@ func (x *ForceNewClusterRequest) String() string {
 func (*ForceNewClusterRequest) ProtoMessage() {}
 
 func (x *ForceNewClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_quorum_proto_msgTypes[12]
+	mi := &file_quorate_v1_quorum_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1011,7 +1111,7 @@ func (x *ForceNewClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForceNewClusterRequest.ProtoReflect.Descriptor instead.
 func (*ForceNewClusterRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_quorum_proto_rawDescGZIP(), []int{12}
+	return file_quorate_v1_quorum_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ForceNewClusterRequest) GetClusterUid() string {
@@ -1049,7 +1149,7 @@ type ForceNewClusterResponse struct {
 
 func (x *ForceNewClusterResponse) Reset() {
 	*x = ForceNewClusterResponse{}
-	mi := &file_quorate_v1_quorum_proto_msgTypes[13]
+	mi := &file_quorate_v1_quorum_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1061,7 +1161,7 @@ func (x *ForceNewClusterResponse) String() string {
 func (*ForceNewClusterResponse) ProtoMessage() {}
 
 func (x *ForceNewClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_quorum_proto_msgTypes[13]
+	mi := &file_quorate_v1_quorum_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1074,7 +1174,7 @@ func (x *ForceNewClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForceNewClusterResponse.ProtoReflect.Descriptor instead.
 func (*ForceNewClusterResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_quorum_proto_rawDescGZIP(), []int{13}
+	return file_quorate_v1_quorum_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ForceNewClusterResponse) GetHeader() *ResponseHeader {
@@ -1179,7 +1279,13 @@ const file_quorate_v1_quorum_proto_rawDesc = "" +
 	"votersLeft\x12\x16\n" +
 	"\x06needed\x18\x05 \x01(\rR\x06needed\x12\x14\n" +
 	"\x05spare\x18\x06 \x01(\rR\x05spare\x12\x16\n" +
-	"\x06advice\x18\a \x03(\tR\x06advice\"R\n" +
+	"\x06advice\x18\a \x03(\tR\x06advice\"\x14\n" +
+	"\x12FormClusterRequest\"\x84\x01\n" +
+	"\x13FormClusterResponse\x122\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1f\n" +
+	"\vcluster_uid\x18\x02 \x01(\tR\n" +
+	"clusterUid\x12\x18\n" +
+	"\aexisted\x18\x03 \x01(\bR\aexisted\"R\n" +
 	"\x16ForceNewClusterRequest\x12\x1f\n" +
 	"\vcluster_uid\x18\x01 \x01(\tR\n" +
 	"clusterUid\x12\x17\n" +
@@ -1203,14 +1309,15 @@ const file_quorate_v1_quorum_proto_rawDesc = "" +
 	"\tVoterMode\x12\x1a\n" +
 	"\x16VOTER_MODE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fVOTER_MODE_AUTO\x10\x01\x12\x15\n" +
-	"\x11VOTER_MODE_PINNED\x10\x022\x98\x04\n" +
+	"\x11VOTER_MODE_PINNED\x10\x022\xee\x04\n" +
 	"\rQuorumService\x12N\n" +
 	"\tGetQuorum\x12\x1c.quorate.v1.GetQuorumRequest\x1a\x1d.quorate.v1.GetQuorumResponse\"\x04\xe8\xe0\x18\x01\x12V\n" +
 	"\vWatchQuorum\x12\x1e.quorate.v1.WatchQuorumRequest\x1a\x1f.quorate.v1.WatchQuorumResponse\"\x04\xe8\xe0\x18\x010\x01\x12Q\n" +
 	"\n" +
-	"ListVoters\x12\x1d.quorate.v1.ListVotersRequest\x1a\x1e.quorate.v1.ListVotersResponse\"\x04\xe8\xe0\x18\x03\x12N\n" +
+	"ListVoters\x12\x1d.quorate.v1.ListVotersRequest\x1a\x1e.quorate.v1.ListVotersResponse\"\x04\xe8\xe0\x18\t\x12N\n" +
 	"\tSetVoters\x12\x1c.quorate.v1.SetVotersRequest\x1a\x1d.quorate.v1.SetVotersResponse\"\x04\xe8\xe0\x18\x05\x12Z\n" +
-	"\rExplainQuorum\x12 .quorate.v1.ExplainQuorumRequest\x1a!.quorate.v1.ExplainQuorumResponse\"\x04\xe8\xe0\x18\x03\x12`\n" +
+	"\rExplainQuorum\x12 .quorate.v1.ExplainQuorumRequest\x1a!.quorate.v1.ExplainQuorumResponse\"\x04\xe8\xe0\x18\t\x12T\n" +
+	"\vFormCluster\x12\x1e.quorate.v1.FormClusterRequest\x1a\x1f.quorate.v1.FormClusterResponse\"\x04\xe8\xe0\x18\b\x12`\n" +
 	"\x0fForceNewCluster\x12\".quorate.v1.ForceNewClusterRequest\x1a#.quorate.v1.ForceNewClusterResponse\"\x04\xe8\xe0\x18\bB~\n" +
 	"\rio.quorate.v1B\vQuorumProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +
@@ -1229,7 +1336,7 @@ func file_quorate_v1_quorum_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_quorum_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_quorate_v1_quorum_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_quorate_v1_quorum_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_quorate_v1_quorum_proto_goTypes = []any{
 	(QuorumReason)(0),               // 0: quorate.v1.QuorumReason
 	(VoterMode)(0),                  // 1: quorate.v1.VoterMode
@@ -1245,47 +1352,52 @@ var file_quorate_v1_quorum_proto_goTypes = []any{
 	(*SetVotersResponse)(nil),       // 11: quorate.v1.SetVotersResponse
 	(*ExplainQuorumRequest)(nil),    // 12: quorate.v1.ExplainQuorumRequest
 	(*ExplainQuorumResponse)(nil),   // 13: quorate.v1.ExplainQuorumResponse
-	(*ForceNewClusterRequest)(nil),  // 14: quorate.v1.ForceNewClusterRequest
-	(*ForceNewClusterResponse)(nil), // 15: quorate.v1.ForceNewClusterResponse
-	(*ViewId)(nil),                  // 16: quorate.v1.ViewId
-	(*durationpb.Duration)(nil),     // 17: google.protobuf.Duration
-	(*ResponseHeader)(nil),          // 18: quorate.v1.ResponseHeader
-	(*Bookmark)(nil),                // 19: quorate.v1.Bookmark
+	(*FormClusterRequest)(nil),      // 14: quorate.v1.FormClusterRequest
+	(*FormClusterResponse)(nil),     // 15: quorate.v1.FormClusterResponse
+	(*ForceNewClusterRequest)(nil),  // 16: quorate.v1.ForceNewClusterRequest
+	(*ForceNewClusterResponse)(nil), // 17: quorate.v1.ForceNewClusterResponse
+	(*ViewId)(nil),                  // 18: quorate.v1.ViewId
+	(*durationpb.Duration)(nil),     // 19: google.protobuf.Duration
+	(*ResponseHeader)(nil),          // 20: quorate.v1.ResponseHeader
+	(*Bookmark)(nil),                // 21: quorate.v1.Bookmark
 }
 var file_quorate_v1_quorum_proto_depIdxs = []int32{
-	16, // 0: quorate.v1.Quorum.view_id:type_name -> quorate.v1.ViewId
-	17, // 1: quorate.v1.Quorum.valid_duration:type_name -> google.protobuf.Duration
+	18, // 0: quorate.v1.Quorum.view_id:type_name -> quorate.v1.ViewId
+	19, // 1: quorate.v1.Quorum.valid_duration:type_name -> google.protobuf.Duration
 	0,  // 2: quorate.v1.Quorum.reason:type_name -> quorate.v1.QuorumReason
-	18, // 3: quorate.v1.GetQuorumResponse.header:type_name -> quorate.v1.ResponseHeader
+	20, // 3: quorate.v1.GetQuorumResponse.header:type_name -> quorate.v1.ResponseHeader
 	2,  // 4: quorate.v1.GetQuorumResponse.quorum:type_name -> quorate.v1.Quorum
-	18, // 5: quorate.v1.WatchQuorumResponse.header:type_name -> quorate.v1.ResponseHeader
+	20, // 5: quorate.v1.WatchQuorumResponse.header:type_name -> quorate.v1.ResponseHeader
 	2,  // 6: quorate.v1.WatchQuorumResponse.quorum:type_name -> quorate.v1.Quorum
-	19, // 7: quorate.v1.WatchQuorumResponse.bookmark:type_name -> quorate.v1.Bookmark
-	18, // 8: quorate.v1.ListVotersResponse.header:type_name -> quorate.v1.ResponseHeader
+	21, // 7: quorate.v1.WatchQuorumResponse.bookmark:type_name -> quorate.v1.Bookmark
+	20, // 8: quorate.v1.ListVotersResponse.header:type_name -> quorate.v1.ResponseHeader
 	7,  // 9: quorate.v1.ListVotersResponse.voters:type_name -> quorate.v1.Voter
 	1,  // 10: quorate.v1.ListVotersResponse.mode:type_name -> quorate.v1.VoterMode
 	1,  // 11: quorate.v1.SetVotersRequest.mode:type_name -> quorate.v1.VoterMode
-	18, // 12: quorate.v1.SetVotersResponse.header:type_name -> quorate.v1.ResponseHeader
-	18, // 13: quorate.v1.ExplainQuorumResponse.header:type_name -> quorate.v1.ResponseHeader
-	18, // 14: quorate.v1.ForceNewClusterResponse.header:type_name -> quorate.v1.ResponseHeader
-	2,  // 15: quorate.v1.ForceNewClusterResponse.quorum:type_name -> quorate.v1.Quorum
-	3,  // 16: quorate.v1.QuorumService.GetQuorum:input_type -> quorate.v1.GetQuorumRequest
-	5,  // 17: quorate.v1.QuorumService.WatchQuorum:input_type -> quorate.v1.WatchQuorumRequest
-	8,  // 18: quorate.v1.QuorumService.ListVoters:input_type -> quorate.v1.ListVotersRequest
-	10, // 19: quorate.v1.QuorumService.SetVoters:input_type -> quorate.v1.SetVotersRequest
-	12, // 20: quorate.v1.QuorumService.ExplainQuorum:input_type -> quorate.v1.ExplainQuorumRequest
-	14, // 21: quorate.v1.QuorumService.ForceNewCluster:input_type -> quorate.v1.ForceNewClusterRequest
-	4,  // 22: quorate.v1.QuorumService.GetQuorum:output_type -> quorate.v1.GetQuorumResponse
-	6,  // 23: quorate.v1.QuorumService.WatchQuorum:output_type -> quorate.v1.WatchQuorumResponse
-	9,  // 24: quorate.v1.QuorumService.ListVoters:output_type -> quorate.v1.ListVotersResponse
-	11, // 25: quorate.v1.QuorumService.SetVoters:output_type -> quorate.v1.SetVotersResponse
-	13, // 26: quorate.v1.QuorumService.ExplainQuorum:output_type -> quorate.v1.ExplainQuorumResponse
-	15, // 27: quorate.v1.QuorumService.ForceNewCluster:output_type -> quorate.v1.ForceNewClusterResponse
-	22, // [22:28] is the sub-list for method output_type
-	16, // [16:22] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	20, // 12: quorate.v1.SetVotersResponse.header:type_name -> quorate.v1.ResponseHeader
+	20, // 13: quorate.v1.ExplainQuorumResponse.header:type_name -> quorate.v1.ResponseHeader
+	20, // 14: quorate.v1.FormClusterResponse.header:type_name -> quorate.v1.ResponseHeader
+	20, // 15: quorate.v1.ForceNewClusterResponse.header:type_name -> quorate.v1.ResponseHeader
+	2,  // 16: quorate.v1.ForceNewClusterResponse.quorum:type_name -> quorate.v1.Quorum
+	3,  // 17: quorate.v1.QuorumService.GetQuorum:input_type -> quorate.v1.GetQuorumRequest
+	5,  // 18: quorate.v1.QuorumService.WatchQuorum:input_type -> quorate.v1.WatchQuorumRequest
+	8,  // 19: quorate.v1.QuorumService.ListVoters:input_type -> quorate.v1.ListVotersRequest
+	10, // 20: quorate.v1.QuorumService.SetVoters:input_type -> quorate.v1.SetVotersRequest
+	12, // 21: quorate.v1.QuorumService.ExplainQuorum:input_type -> quorate.v1.ExplainQuorumRequest
+	14, // 22: quorate.v1.QuorumService.FormCluster:input_type -> quorate.v1.FormClusterRequest
+	16, // 23: quorate.v1.QuorumService.ForceNewCluster:input_type -> quorate.v1.ForceNewClusterRequest
+	4,  // 24: quorate.v1.QuorumService.GetQuorum:output_type -> quorate.v1.GetQuorumResponse
+	6,  // 25: quorate.v1.QuorumService.WatchQuorum:output_type -> quorate.v1.WatchQuorumResponse
+	9,  // 26: quorate.v1.QuorumService.ListVoters:output_type -> quorate.v1.ListVotersResponse
+	11, // 27: quorate.v1.QuorumService.SetVoters:output_type -> quorate.v1.SetVotersResponse
+	13, // 28: quorate.v1.QuorumService.ExplainQuorum:output_type -> quorate.v1.ExplainQuorumResponse
+	15, // 29: quorate.v1.QuorumService.FormCluster:output_type -> quorate.v1.FormClusterResponse
+	17, // 30: quorate.v1.QuorumService.ForceNewCluster:output_type -> quorate.v1.ForceNewClusterResponse
+	24, // [24:31] is the sub-list for method output_type
+	17, // [17:24] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_quorum_proto_init() }
@@ -1306,7 +1418,7 @@ func file_quorate_v1_quorum_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_quorum_proto_rawDesc), len(file_quorate_v1_quorum_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   14,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -24,6 +24,7 @@ const (
 	QuorumService_ListVoters_FullMethodName      = "/quorate.v1.QuorumService/ListVoters"
 	QuorumService_SetVoters_FullMethodName       = "/quorate.v1.QuorumService/SetVoters"
 	QuorumService_ExplainQuorum_FullMethodName   = "/quorate.v1.QuorumService/ExplainQuorum"
+	QuorumService_FormCluster_FullMethodName     = "/quorate.v1.QuorumService/FormCluster"
 	QuorumService_ForceNewCluster_FullMethodName = "/quorate.v1.QuorumService/ForceNewCluster"
 )
 
@@ -65,6 +66,14 @@ type QuorumServiceClient interface {
 	// Never blocks. Safe to retry. Errors: BAD_REQUEST; NODE_NOT_FOUND for a name that is neither in the view nor that of
 	// a voter.
 	ExplainQuorum(ctx context.Context, in *ExplainQuorumRequest, opts ...grpc.CallOption) (*ExplainQuorumResponse, error)
+	// Forms a new cluster, as soon as `quorum.bootstrap_expect` nodes that may vote are in the view of the answering node,
+	// and none of them has a cluster. Changes nothing if this node has one. Machines that were set up with
+	// `quorated init` do not need this call.
+	//
+	// Blocks for at most 10 s, until the node has a cluster. Safe to retry. Errors: CLUSTER_STATE with the state
+	// "not_configured" if this node only joins clusters, or "unformed" if the time is over. The request then stands until
+	// the agent stops.
+	FormCluster(ctx context.Context, in *FormClusterRequest, opts ...grpc.CallOption) (*FormClusterResponse, error)
 	// Forms a new cluster from the answering node's copy of the cluster database. Use it only after a disaster: when most
 	// voters are permanently lost and nothing else can restore quorum.
 	//
@@ -151,6 +160,16 @@ func (c *quorumServiceClient) ExplainQuorum(ctx context.Context, in *ExplainQuor
 	return out, nil
 }
 
+func (c *quorumServiceClient) FormCluster(ctx context.Context, in *FormClusterRequest, opts ...grpc.CallOption) (*FormClusterResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FormClusterResponse)
+	err := c.cc.Invoke(ctx, QuorumService_FormCluster_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *quorumServiceClient) ForceNewCluster(ctx context.Context, in *ForceNewClusterRequest, opts ...grpc.CallOption) (*ForceNewClusterResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ForceNewClusterResponse)
@@ -199,6 +218,14 @@ type QuorumServiceServer interface {
 	// Never blocks. Safe to retry. Errors: BAD_REQUEST; NODE_NOT_FOUND for a name that is neither in the view nor that of
 	// a voter.
 	ExplainQuorum(context.Context, *ExplainQuorumRequest) (*ExplainQuorumResponse, error)
+	// Forms a new cluster, as soon as `quorum.bootstrap_expect` nodes that may vote are in the view of the answering node,
+	// and none of them has a cluster. Changes nothing if this node has one. Machines that were set up with
+	// `quorated init` do not need this call.
+	//
+	// Blocks for at most 10 s, until the node has a cluster. Safe to retry. Errors: CLUSTER_STATE with the state
+	// "not_configured" if this node only joins clusters, or "unformed" if the time is over. The request then stands until
+	// the agent stops.
+	FormCluster(context.Context, *FormClusterRequest) (*FormClusterResponse, error)
 	// Forms a new cluster from the answering node's copy of the cluster database. Use it only after a disaster: when most
 	// voters are permanently lost and nothing else can restore quorum.
 	//
@@ -240,6 +267,9 @@ func (UnimplementedQuorumServiceServer) SetVoters(context.Context, *SetVotersReq
 }
 func (UnimplementedQuorumServiceServer) ExplainQuorum(context.Context, *ExplainQuorumRequest) (*ExplainQuorumResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ExplainQuorum not implemented")
+}
+func (UnimplementedQuorumServiceServer) FormCluster(context.Context, *FormClusterRequest) (*FormClusterResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method FormCluster not implemented")
 }
 func (UnimplementedQuorumServiceServer) ForceNewCluster(context.Context, *ForceNewClusterRequest) (*ForceNewClusterResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ForceNewCluster not implemented")
@@ -348,6 +378,24 @@ func _QuorumService_ExplainQuorum_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _QuorumService_FormCluster_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FormClusterRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(QuorumServiceServer).FormCluster(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: QuorumService_FormCluster_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(QuorumServiceServer).FormCluster(ctx, req.(*FormClusterRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _QuorumService_ForceNewCluster_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ForceNewClusterRequest)
 	if err := dec(in); err != nil {
@@ -388,6 +436,10 @@ var QuorumService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ExplainQuorum",
 			Handler:    _QuorumService_ExplainQuorum_Handler,
+		},
+		{
+			MethodName: "FormCluster",
+			Handler:    _QuorumService_FormCluster_Handler,
 		},
 		{
 			MethodName: "ForceNewCluster",

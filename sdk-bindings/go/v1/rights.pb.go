@@ -46,6 +46,8 @@ const (
 	Right_RIGHT_DEFINE Right = 7
 	// The right `root`.
 	Right_RIGHT_ROOT Right = 8
+	// The right `see`, unless the caller is on the agent's machine. The method only reads who is a member, or who votes.
+	Right_RIGHT_MEMBERS Right = 9
 )
 
 // Enum value maps for Right.
@@ -60,6 +62,7 @@ var (
 		6: "RIGHT_OPERATE_SERVICE",
 		7: "RIGHT_DEFINE",
 		8: "RIGHT_ROOT",
+		9: "RIGHT_MEMBERS",
 	}
 	Right_value = map[string]int32{
 		"RIGHT_UNSPECIFIED":     0,
@@ -71,6 +74,7 @@ var (
 		"RIGHT_OPERATE_SERVICE": 6,
 		"RIGHT_DEFINE":          7,
 		"RIGHT_ROOT":            8,
+		"RIGHT_MEMBERS":         9,
 	}
 )
 
@@ -125,7 +129,7 @@ var File_quorate_v1_rights_proto protoreflect.FileDescriptor
 const file_quorate_v1_rights_proto_rawDesc = "" +
 	"\n" +
 	"\x17quorate/v1/rights.proto\x12\n" +
-	"quorate.v1\x1a google/protobuf/descriptor.proto*\xb0\x01\n" +
+	"quorate.v1\x1a google/protobuf/descriptor.proto*\xc3\x01\n" +
 	"\x05Right\x12\x15\n" +
 	"\x11RIGHT_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fRIGHT_ANYONE\x10\x01\x12\x10\n" +
@@ -136,7 +140,8 @@ const file_quorate_v1_rights_proto_rawDesc = "" +
 	"\x15RIGHT_OPERATE_SERVICE\x10\x06\x12\x10\n" +
 	"\fRIGHT_DEFINE\x10\a\x12\x0e\n" +
 	"\n" +
-	"RIGHT_ROOT\x10\b:Z\n" +
+	"RIGHT_ROOT\x10\b\x12\x11\n" +
+	"\rRIGHT_MEMBERS\x10\t:Z\n" +
 	"\x0erequired_right\x12\x1e.google.protobuf.MethodOptions\x18\x8d\x8c\x03 \x01(\x0e2\x11.quorate.v1.RightR\rrequiredRightB~\n" +
 	"\rio.quorate.v1B\vRightsProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\n" +
 	"Quorate.V1\xca\x02\n" +

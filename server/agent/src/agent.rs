@@ -4,7 +4,7 @@
 //! cluster, the driver flushes its last frames and its last write, the API ends its streams with STOPPING and answers
 //! its open calls, and then everything is closed. A second signal skips these steps.
 
-mod bootstrap;
+pub(crate) mod bootstrap;
 mod carrier;
 mod descriptors;
 mod disk;
@@ -38,7 +38,7 @@ use quorate_agent_services::{
     self as services, Supervisor, SupervisorChannels, end_report::Reporter, keys::ServiceKeys,
 };
 use quorate_agent_sites::{ClusterAbove, ClusterBelow, SeatTls, http_address};
-use quorate_agent_tls::{ApiTls, KnownCertificates, PeerTls};
+use quorate_agent_tls::{ApiTls, KnownCertificates, PeerTls, secret};
 use quorate_agent_transport::{ConnectionLimits, Connector, EndedHolder, ListenSockets, PeerCalls};
 use quorate_core::{
     Node,
@@ -122,9 +122,7 @@ impl Agent {
         let (starts, store) = (store.start_count(), Arc::new(store));
         let admission = admission::prepare(config, tls.peer.as_ref(), &durable, &consensus_handle)?;
         let mut settings = config.settings(identity.clone());
-        if !bootstrap::may_form(config, tls.peer.as_ref(), &durable, &listeners.peers).await? {
-            Arc::make_mut(&mut settings.profile).bootstrap_expect = 0;
-        }
+        bootstrap::decide(&mut settings, config, tls.peer.as_ref(), &durable, &listeners.peers).await?;
         let seat_tls = config.above.as_deref().map(SeatTls::new);
         Arc::make_mut(&mut settings.profile).seat =
             seat_tls.as_ref().map_or(SeatAbility::Unconfigured, SeatTls::ability);
@@ -150,7 +148,11 @@ impl Agent {
         tokio::spawn(carrier::run(config.networks.clone(), carrier_sender));
         let disk = DiskMonitor::new(metrics.clone(), problems.clone());
         let stopping = CancellationToken::new();
-        let connector = Connector { tls: tls.peer, dns: Dns::new(&config.discovery.dns_servers) };
+        let connector = Connector {
+            tls: tls.peer,
+            plain_peers: config.tls.plain_peers,
+            dns: Dns::new(&config.discovery.dns_servers),
+        };
         let inputs = LevelInputs {
             config,
             node,
@@ -199,6 +201,7 @@ impl Agent {
         serving.spawn(cancel.clone().run_until_cancelled_owned(lost_files));
         runtimes.services.spawn(supervisor.run());
         let (folder, name) = (config.data_dir.clone(), config.node_name.clone());
+        serving.spawn(bootstrap::spend_permission(folder.clone(), handle.watch_cluster()));
         tokio::spawn(starts::record(Arc::downgrade(&store), handle.clone()));
         let peer_addresses = peer_addresses::run(folder, name, handle.clone(), discovery_sink);
         tokio::spawn(cancel.clone().run_until_cancelled_owned(peer_addresses));
@@ -223,7 +226,7 @@ impl Agent {
             context,
             ApiLayers { allowed_hosts: allowed_hosts.clone(), request_limit, level_router },
             clients,
-            tls.api,
+            tls.api.clone(),
             limits.keepalive,
         );
         let etcd = OptionFuture::from(etcd).map(Option::transpose);
@@ -240,8 +243,14 @@ impl Agent {
             problems: problems.clone(),
         };
         tokio::spawn(cancel.clone().run_until_cancelled_owned(health.run()));
-        let sources =
-            health::http_sources(handle.clone(), last_response, metrics, problems, allowed_hosts, (page, discovery));
+        let sources = health::http_sources(
+            handle.clone(),
+            last_response,
+            metrics,
+            problems,
+            (allowed_hosts, tls.api),
+            (page, discovery),
+        );
         let http_cancel = cancel.clone();
         let http = serving.spawn(async move {
             let Some(http_listener) = listeners.http else { return };
@@ -407,6 +416,8 @@ pub fn check_tls_files(config: &Config) -> Result<(), AgentError> {
         let loaded = PeerTls::load(files, &level.node_name, &KnownCertificates::load(&level.data_dir));
         loaded.map_err(|source| AgentError::Tls { key, source })?;
     }
+    let secret = config.tls.secret_file.as_deref().map(secret::read_file).transpose();
+    secret.map_err(|source| AgentError::Tls { key: "tls.peer", source })?;
     let api = config.tls.api.as_ref().map(ApiTls::load).transpose();
     api.map(drop).map_err(|source| AgentError::Tls { key: "tls.api", source })
 }

@@ -15,8 +15,10 @@ Exit codes:
   6  ended by `quorate shutdown`";
 
 const INIT_EXAMPLES: &str = "\
-Run the same command on every machine. Examples:
+Run it on every machine, with the same list. The machines prove by one secret that they belong. The first
+one in the list makes it, unless you give one. Examples:
   quorated init --cluster prod 10.0.0.1 10.0.0.2 10.0.0.3
+  ssh 10.0.0.1 cat /etc/quorate/secret | quorated init --secret-file - --cluster prod 10.0.0.1 10.0.0.2 10.0.0.3
   quorated init --print n1.example.org n2.example.org n3.example.org";
 
 const JOIN_HELP: &str = "\
@@ -55,7 +57,7 @@ pub enum Command {
     /// Run the agent (the same as without a command)
     #[command(after_help = EXIT_CODES)]
     Run(Box<RunArgs>),
-    /// Write the configuration of this machine
+    /// Set this machine up for a new cluster
     #[command(after_help = INIT_EXAMPLES)]
     Init(InitArgs),
     /// Admit this machine to a running cluster, with an invitation
@@ -97,11 +99,19 @@ pub struct InitArgs {
     /// The file to write
     #[arg(long, default_value = "/etc/quorate/quorated.toml", value_name = "FILE")]
     pub file: PathBuf,
-    /// Let programs on other machines call the agent, too: anyone who can reach port 7401 can then change the cluster
+    /// A file with the cluster's secret, or "-" for standard input; it is copied to `secret` beside the configuration
+    /// [default: that file; the first machine in the list makes it]
+    #[arg(long, value_name = "FILE")]
+    pub secret_file: Option<PathBuf>,
+    /// The data folder [default: /var/lib/quorate]
+    #[arg(long, value_name = "DIR")]
+    pub data_dir: Option<PathBuf>,
+    /// Let programs on other machines call the agent too, with TLS and a credential
     #[arg(long)]
     pub open_api: bool,
-    /// Give the cluster its own CA, for TLS between nodes and with clients. Name only this machine: the others join by invitation
-    #[arg(long)]
+    /// Use no secret. Name only this machine: the others join by invitation
+
+    #[arg(long, conflicts_with = "secret_file")]
     pub tls: bool,
     /// Print the configuration, and write nothing
     #[arg(long)]

@@ -1,16 +1,22 @@
-//! `quorated init`: generates the configuration of one machine from the addresses of all machines.
+//! `quorated init`: sets one machine up for a new cluster: its configuration, the secret, and the permission to form the cluster.
+
+mod secret;
 
 use std::{
     fs,
     io::{self, Write},
     net::{IpAddr, SocketAddr, ToSocketAddrs, UdpSocket},
-    path::Path,
+    path::{Path, absolute},
 };
 
 use quorate_agent_config::Config;
+use quorate_agent_host::store;
 use quorate_core::settings::MAX_VOTERS;
+use toml::Value;
 
+use self::secret::Secret;
 use crate::{
+    agent::bootstrap,
     cli::InitArgs,
     error::AgentError,
     output::{print_error, print_line, print_result},
@@ -18,9 +24,6 @@ use crate::{
 
 pub(crate) const API_PORT: u16 = 7401;
 pub(crate) const PEER_PORT: u16 = 7501;
-/// The end of a configuration with the cluster's own CA.
-pub(crate) const OWN_AUTHORITY_SECTIONS: &str = "\n# Nodes speak TLS, with certificates that the cluster issues and renews.\n[tls.peer]\nauthority = \"cluster\"\n\n\
-     # So do clients on other machines.\n[tls.api]\nauthority = \"cluster\"\n";
 /// Maximum number of nodes that may vote, so that the highest `bootstrap_expect` is a majority of them.
 const MAX_CANDIDATES: usize = 2 * MAX_VOTERS - 1;
 
@@ -35,11 +38,21 @@ pub fn run(args: &InitArgs) -> Result<(), AgentError> {
         return Err(AgentError::Setup(text.into()));
     }
     let machines = Machines::resolve(&args.machines).map_err(AgentError::Setup)?;
-    let text = machines.configuration(args) + if args.tls { OWN_AUTHORITY_SECTIONS } else { "" };
+    let secret_path = (!args.tls).then(|| secret::path(&args.file));
+    let text = machines.configuration(args) + &tls_sections(secret_path.as_deref());
     let config = Config::parse(&text)?;
     if args.print {
         return print_result(&text);
     }
+    if !args.force && args.file.exists() {
+        return Err(AgentError::Setup(exists(&args.file)));
+    }
+    let secret = secret_path.map(|path| Secret::find(args, path, machines.own_index == 0)).transpose()?;
+    // A node that has run before has its cluster, or still has the permission. One on loopback needs none.
+    if !config.data_dir.join(store::FILE).exists() && !machines.own_address.is_loopback() {
+        bootstrap::give_permission(&config)?;
+    }
+    secret.as_ref().map(Secret::install).transpose()?;
     write(&args.file, args.force, &text).map_err(AgentError::Setup)?;
     for warning in config.warnings() {
         print_error(format_args!("{}: warning: {warning}", args.file.display()));
@@ -50,9 +63,11 @@ pub fn run(args: &InitArgs) -> Result<(), AgentError> {
         "This machine is node {} of cluster {}, with the address {}.",
         config.node_name, config.cluster, machines.own_address
     ));
+    if let Some(Secret { path, .. }) = secret.filter(|secret| secret.is_new && count > 1) {
+        print_line(format_args!("Copy {} to the other machines, and run the same command there.", path.display()));
+    }
     if count > 1 {
-        let others = if count == 2 { "machine".to_owned() } else { format!("{} machines", count - 1) };
-        print_line(format_args!("Run the same command on the other {others}. Then start the agent on all {count}:"));
+        print_line(format_args!("Start the agent on all {count} machines:"));
     } else {
         print_line("Start the agent:");
     }
@@ -110,17 +125,18 @@ impl<'a> Machines<'a> {
         let peer = SocketAddr::new(*own, PEER_PORT);
         let seeds: Vec<String> = all.iter().map(|machine| with_port(machine)).collect();
         let name = args.name.as_ref().map_or_else(String::new, |name| format!("node_name = {name:?}\n"));
+        let folder = data_dir_line(args.data_dir.as_deref());
         let expected = all.len().min(MAX_VOTERS);
         let vote = if *index < MAX_CANDIDATES { "" } else { "# Enough other nodes vote.\nvote = \"never\"\n" };
         format!(
             "# Configuration of quorated. All keys: quorated config show {}\n\
-             cluster = {:?}\n{name}\n\
+             cluster = {:?}\n{name}{folder}\n\
              {clients}\
              # The other agents reach this one here.\n\
              [[network]]\nname = \"default\"\nlisten = \"{peer}\"\n\n\
              # Where this agent looks for the others; the same on all machines.\n\
              [discovery]\nseeds = {seeds:?}\n\n\
-             # The cluster is formed when so many nodes have met.\n\
+             # The cluster is formed once, when so many new nodes have met.\n\
              [quorum]\nbootstrap_expect = {expected}\n{vote}",
             args.file.display(),
             args.cluster,
@@ -128,15 +144,35 @@ impl<'a> Machines<'a> {
     }
 }
 
-/// The sections `[api]` and `[access]` of a new configuration.
+/// The key `data_dir` of a new configuration; empty for the default.
+pub(crate) fn data_dir_line(folder: Option<&Path>) -> String {
+    folder.map_or_else(String::new, |folder| format!("data_dir = {}\n", path_value(folder)))
+}
+
+/// The section `[api]` of a new configuration.
 pub(crate) fn client_sections(api: SocketAddr) -> String {
     format!(
         "# Clients call the agent here. The command `quorate` uses the socket.\n\
-         [api]\nlisten = \"{api}\"\nsocket = \"/run/quorate/api.sock\"\n\n\
-         # Only root, and accounts with the right to, may define services. All other calls are open to callers\n\
-         # without an account, until you run `quorate access enforce`.\n\
-         [access]\nmode = \"guarded\"\n\n"
+         [api]\nlisten = \"{api}\"\nsocket = \"/run/quorate/api.sock\"\n\n"
     )
+}
+
+/// The end of a new configuration: the cluster's own CA.
+pub(crate) fn tls_sections(secret: Option<&Path>) -> String {
+    let secret = secret.map_or_else(String::new, |path| format!("secret_file = {}\n", path_value(path)));
+    format!(
+        "\n# Nodes speak TLS, with certificates that the cluster issues and renews.\n[tls.peer]\nauthority = \"cluster\"\n{secret}\n\
+         # So do clients on other machines.\n[tls.api]\nauthority = \"cluster\"\n"
+    )
+}
+
+/// The agent has another working folder.
+fn path_value(path: &Path) -> Value {
+    absolute(path).unwrap_or_else(|_| path.into()).display().to_string().into()
+}
+
+fn exists(file: &Path) -> String {
+    format!("{} already exists: --force replaces the file, --print only shows the new one", file.display())
 }
 
 /// Resolves a host name. An IP address needs no look-up.
@@ -167,9 +203,7 @@ pub(crate) fn write(file: &Path, force: bool, text: &str) -> Result<(), String> 
     }
     match fs::OpenOptions::new().write(true).create_new(true).open(file) {
         Ok(mut new) => new.write_all(text.as_bytes()).map_err(with_path),
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-            Err(format!("{} already exists: --force replaces the file, --print only shows the new one", file.display()))
-        }
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Err(exists(file)),
         Err(error) => Err(with_path(error)),
     }
 }
@@ -180,7 +214,7 @@ mod tests {
 
     use quorate_agent_config::Config;
 
-    use super::{Machines, write};
+    use super::{Machines, tls_sections, write};
     use crate::cli::InitArgs;
 
     fn args(machines: &[&str]) -> InitArgs {
@@ -191,6 +225,8 @@ mod tests {
             cluster: "prod".into(),
             name: Some("n1".into()),
             file,
+            secret_file: None,
+            data_dir: None,
             open_api: false,
             tls: false,
             print: false,
@@ -214,7 +250,7 @@ mod tests {
         for index in [0, 12, 13, 19] {
             let machines = Machines { all: &all, own_address: all[index].parse().unwrap(), own_index: index };
             let args = InitArgs { open_api: true, ..args(&[]) };
-            let config = Config::parse(&machines.configuration(&args)).unwrap();
+            let config = Config::parse(&(machines.configuration(&args) + &tls_sections(None))).unwrap();
             assert_eq!(config.api_listen, format!("{}:7401", all[index]).parse().unwrap());
             let never = config.to_toml().contains("vote = \"never\"");
             assert_eq!((config.quorum.bootstrap_expect, never), (7, index >= 13));

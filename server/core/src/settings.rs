@@ -7,7 +7,10 @@ use core::{fmt::Debug, ops::RangeInclusive};
 
 pub use limits::{Limits, MAX_NAME_VALUE_BYTES};
 
-use crate::types::{Address, Duration, Epoch, Identity, Network, Profile, Secret, service::LossTimes};
+use crate::{
+    access::AccessMode,
+    types::{Address, Duration, Epoch, Identity, Network, Profile, Secret, service::LossTimes},
+};
 
 /// Maximum number of voters of a cluster.
 pub const MAX_VOTERS: usize = 7;
@@ -63,6 +66,10 @@ pub struct Settings {
     pub secret: Secret,
     /// The profile of this node.
     pub profile: Arc<Profile>,
+    /// Whether this node may form a cluster.
+    pub forming: Forming,
+    /// The access mode in the configuration.
+    pub access_mode: AccessMode,
     /// How many views are kept as history (16 to 4,096).
     pub history: usize,
     /// How many nodes may be known at once (2 to 10,000).
@@ -70,6 +77,18 @@ pub struct Settings {
     /// Set for a seat, the node that represents a site in a cluster of sites: its [number](crate::seat::next_number).
     /// The next seat of the site continues under a higher number, with the same identity and secret.
     pub seat: Option<Epoch>,
+}
+
+/// Whether a node without a cluster may form one, once `bootstrap_expect` nodes have met. Its configuration cannot say so: that
+/// outlives the loss of a disk (Q8).
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum Forming {
+    /// The node only takes part when another node forms the cluster.
+    Never,
+    /// All nodes were set up for a new cluster, and the controller forms it.
+    Allowed,
+    /// An operator has asked this node, which need not be the controller.
+    Requested,
 }
 
 /// A setting out of range.
@@ -109,6 +128,8 @@ impl Settings {
             limits: Limits::default(),
             secret: Secret([0; 16]),
             profile: Arc::default(),
+            forming: Forming::Allowed,
+            access_mode: AccessMode::Enforced,
             history: 256,
             max_nodes: 2048,
             seat: None,

@@ -92,6 +92,13 @@ pub fn user_name(id: u32) -> Option<String> {
     Some(find_fields(&read("/etc/passwd").ok()?, 2, &id.to_string())?[0].to_owned())
 }
 
+/// Returns whether a local user is in a local group, as its own or as a further one.
+#[must_use]
+pub fn is_in_group(user: &str, group: &str) -> bool {
+    let Some(id) = Account::of(None, Some(group)).ok().and_then(|account| account.group) else { return false };
+    Account::of(Some(user), None).is_ok_and(|account| account.group == Some(id) || account.groups.contains(&id))
+}
+
 /// Returns an explanation if a user cannot reach the contents of a folder because an ancestor denies access. All users
 /// may traverse the folder itself.
 #[must_use]
@@ -132,5 +139,9 @@ mod tests {
     #[test]
     fn user_is_found_by_name_and_by_id() {
         assert_eq!((user_id("root"), user_name(0).as_deref(), user_name(u32::MAX)), (Some(0), Some("root"), None));
+        assert_eq!(
+            [("root", "root"), ("nobody", "root"), ("root", "no such")].map(|(user, group)| is_in_group(user, group)),
+            [true, false, false]
+        );
     }
 }

@@ -53,7 +53,7 @@ mod sweep;
 pub mod watchdog;
 mod wire;
 
-pub use account::{traversal_error, user_id, user_name};
+pub use account::{is_in_group, traversal_error, user_id, user_name};
 pub use action::{Action, ActionCommand, FOREIGN_PROCESSES_VARIABLE, FoundRole, PROMOTED_VARIABLE};
 pub use action_client::{kill_processes, kill_tree, lacks_action_socket, run_action};
 pub use atomic_file::{create_folder, create_spares, write_atomically};

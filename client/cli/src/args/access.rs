@@ -12,19 +12,27 @@ Without a command, shows the mode, the accounts, the spaces and the keys.
 
 Examples:
   quorate access whoami
-  quorate access report --as-rules > rules.toml
-  quorate access apply rules.toml --dry-run
-  quorate access key create deploy --ttl 90d > deploy.key
+  quorate access grant os:alice see use
+  quorate access certificate create deploy deploy.pem --may see,use
   quorate access why alice AcquireLock db/migrate
-  quorate access enforce
-  quorate access confirm";
+  quorate access rules > rules.toml
+  quorate access apply rules.toml --dry-run";
 
-const CERTIFICATE_EXAMPLES: &str = "\
-A certificate is an access key: `quorate access key` lists and revokes it. Give its file as both
---tls-certificate and --tls-key.
+const GRANT_EXAMPLES: &str = "\
+Rights: see, use, operate, operate:SERVICE, define:USER, root. A caller with an account has only
+its rights, and no longer those of the group `quorate` or of a service without an account.
 
 Examples:
-  quorate access certificate create deploy deploy.pem
+  quorate access grant os:alice see use
+  quorate access grant service:web see use operate:db
+  quorate access grant deploy --group dba";
+
+const CERTIFICATE_EXAMPLES: &str = "\
+A certificate is an access key: `quorate access key` lists and revokes it. Its file also has its
+private key and the cluster's CA: give it as --tls-ca, --tls-certificate and --tls-key.
+
+Examples:
+  quorate access certificate create deploy deploy.pem --may see,use
   quorate access certificate renew deploy.pem";
 
 const RULES_EXAMPLE: &str = r#"A file with rules:
@@ -72,17 +80,16 @@ pub enum AccessAction {
         #[arg(short, long)]
         yes: bool,
     },
-    /// Enforce the rules on trial; the previous mode returns unless you confirm
-    Enforce {
-        /// Length of the trial, 1s to 24h
-        #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration, default_value = "10m")]
-        trial: Duration,
-    },
-    /// End the trial and keep the rules enforced
+    /// Give rights or groups to an account; makes the account if there is none
+    #[command(after_help = GRANT_EXAMPLES)]
+    Grant(GrantArgs),
+    /// Take rights or groups from an account
+    Revoke(GrantArgs),
+    /// Enforce the rules also at agents with access.mode = "open"
+    Enforce,
+    /// Check that the rules are enforced
     Confirm,
-    /// Switch to the mode guarded: the rules decide about accounts, and about calls that need root or define
-    Guard,
-    /// Switch to the mode open: everybody may do everything
+    /// Let everybody do everything at agents with access.mode = "open"
     Open,
     /// Explain whether enforced rules allow a call; exit code 12 if they do not
     Why {
@@ -102,6 +109,18 @@ pub enum AccessAction {
     /// Change one space inside a space that you own
     #[command(subcommand)]
     Space(SpaceAction),
+}
+
+#[derive(Debug, Args)]
+pub struct GrantArgs {
+    /// An account, or a credential such as os:alice or service:web
+    pub who: String,
+    /// The rights, such as see and use
+    #[arg(value_name = "RIGHT", value_delimiter = ',', required_unless_present = "groups")]
+    pub rights: Vec<String>,
+    /// A group, for spaces; may be given several times
+    #[arg(long = "group", value_name = "GROUP")]
+    pub groups: Vec<String>,
 }
 
 #[derive(Debug, Subcommand)]
@@ -131,12 +150,15 @@ pub enum KeyAction {
 
 #[derive(Debug, Subcommand)]
 pub enum CertificateAction {
-    /// Write a file with a new private key and its certificate
+    /// Write a file with all that a program on another machine needs: a private key, its certificate and the CA
     Create {
-        /// An account of the rules
+        /// An account of the rules, or with --may a new one
         account: String,
-        /// The file to write; only its owner can read it
+        /// The file to write, which only its owner can read; - for standard output
         file: PathBuf,
+        /// Also give the account these rights, such as see,use
+        #[arg(long, value_name = "RIGHT", value_delimiter = ',')]
+        may: Vec<String>,
         /// How long the certificate is valid, 1s to 3660d
         #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration, default_value = "90d")]
         ttl: Duration,

@@ -37,6 +37,9 @@ pub struct UpgradeArgs {
     /// Restart a node even if the cluster has no quorum meanwhile; sessions and locks may be lost
     #[arg(long)]
     pub end_quorum: bool,
+    /// Go on although the new release refuses callers that the plan lists
+    #[arg(long)]
+    pub accept_lockout: bool,
     /// How long each node may take until the cluster is healthy again
     #[arg(long, default_value = "2m", value_name = "DURATION", value_parser = humantime::parse_duration)]
     pub wait: Duration,

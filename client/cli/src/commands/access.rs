@@ -1,7 +1,6 @@
 //! `quorate access`: manages access rules and keys.
 
 use std::path::Path;
-use std::time::Duration;
 
 use quorate::v1::{self, AccessMode};
 use serde_json::json;
@@ -42,12 +41,13 @@ pub async fn run(mut app: App, action: Option<AccessAction>) -> Result<(), Failu
             let rules = Some(read_rules(&file)?.into());
             apply(app, v1::ApplyAccessRulesRequest { rules, dry_run, expected_revision }, yes).await
         }
-        AccessAction::Enforce { trial } => set_mode(app, AccessMode::Enforced, Some(trial)).await,
-        AccessAction::Guard => set_mode(app, AccessMode::Guarded, None).await,
-        AccessAction::Open => set_mode(app, AccessMode::Open, None).await,
+        AccessAction::Grant(args) => super::grant::run(app, &args, Rules::grant).await,
+        AccessAction::Revoke(args) => super::grant::run(app, &args, Rules::revoke).await,
+        AccessAction::Enforce => set_mode(app, AccessMode::Enforced).await,
+        AccessAction::Open => set_mode(app, AccessMode::Open).await,
         AccessAction::Confirm => {
             let response = app.client.confirm_access_mode().await?;
-            app.report(&json::mode(response.revision, AccessMode::Enforced.into(), None), "The rules stay enforced")
+            app.report(&json::mode(response.revision, AccessMode::Enforced.into()), "The rules stay enforced")
         }
         AccessAction::Why { account, method, path } => {
             let request = v1::ExplainAccessRequest { account, method, path: path.unwrap_or_default() };
@@ -82,7 +82,17 @@ async fn apply(mut app: App, mut request: v1::ApplyAccessRulesRequest, yes: bool
         confirm(&escape(&format!("This removes {}.", removed.join(", "))), removed.is_empty())?;
         request.expected_revision = Some(plan.revision);
     }
-    let v1::ApplyAccessRulesResponse { revision, changes, .. } = app.client.apply_access_rules(request).await?;
+    let response = app.client.apply_access_rules(request).await?;
+    report_changes(&mut app, response, dry_run)
+}
+
+/// Prints the result of a change of the rules.
+pub(super) fn report_changes(
+    app: &mut App,
+    response: v1::ApplyAccessRulesResponse,
+    dry_run: bool,
+) -> Result<(), Failure> {
+    let v1::ApplyAccessRulesResponse { revision, changes, .. } = response;
     let summary = match (changes.is_empty(), dry_run) {
         (true, _) => "Nothing to change".to_owned(),
         (false, true) => "Nothing was changed: this is a dry run".to_owned(),
@@ -94,14 +104,14 @@ async fn apply(mut app: App, mut request: v1::ApplyAccessRulesRequest, yes: bool
     )
 }
 
-async fn set_mode(mut app: App, mode: AccessMode, trial: Option<Duration>) -> Result<(), Failure> {
-    let response = app.client.set_access_mode(mode, trial).await?;
-    let trial_end = response.trial_end_time.as_ref();
-    let note = if response.mode() == mode { "" } else { " (access.mode in the configuration of this agent)" };
-    app.report(
-        &json::mode(response.revision, response.mode, trial_end),
-        &format!("The mode is {}{note}", text::mode(response.mode, trial_end)),
-    )
+async fn set_mode(mut app: App, mode: AccessMode) -> Result<(), Failure> {
+    let v1::SetAccessModeResponse { mut revision, mode, trial_end_time, .. } =
+        app.client.set_access_mode(mode, None).await?;
+    // During an upgrade, an agent of the previous release would return to the mode before.
+    if trial_end_time.is_some() {
+        revision = app.client.confirm_access_mode().await?.revision;
+    }
+    app.report(&json::mode(revision, mode), &format!("The mode is {}", text::mode(mode)))
 }
 
 /// The history shows a key as `key:ID`.

@@ -47,11 +47,9 @@ pub(super) async fn query_all_levels(app: &App, global: &GlobalArgs) -> Result<H
         .each()
         .filter(|client| reachable.clone().any(|agent| client.endpoints().eq([&agent.endpoint])))
         .collect();
-    let responses =
-        join_all(clients.iter().map(|client| async { tokio::join!(client.levels(), client.caller()) })).await;
-    health.trial_end = responses.iter().find_map(|(_, caller)| caller.as_ref().ok()?.trial_end_time);
     // An agent without [above] knows no further level.
-    let levels: Vec<_> = responses.into_iter().map(|(levels, _)| levels.unwrap_or_default()).collect();
+    let levels: Vec<_> =
+        join_all(clients.iter().map(|client| async { client.levels().await.unwrap_or_default() })).await;
     let Some(names) = levels.iter().max_by_key(|names| names.len()) else { return Ok(health) };
     let has_quorum = health.best().has_quorum();
     let cluster = health.best().cluster_id().to_owned();
@@ -110,6 +108,12 @@ async fn agent_view(client: &Client) -> Result<AgentView, Error> {
     // The status is useful even if these calls fail.
     let (quorum, voters, agent) = tokio::join!(client.quorum(), client.voters(), client.agent());
     let quorum = quorum.ok().and_then(|response| response.quorum);
+    // A caller that may ask only for members must not be told that there are no problems.
+    if let Err(error) = &agent
+        && error.reason() == Some(&Reason::AccessDenied)
+    {
+        return Err(error.clone());
+    }
     let problems = agent.ok().and_then(|response| response.agent).unwrap_or_default().problems;
     let voters = voters.map(|response| response.voters).unwrap_or_default();
     Ok(AgentView { view, nodes, quorum, voters, problems })

@@ -7,6 +7,7 @@ use quorate::{Client, Error, Reason, Session, SessionOptions, v1};
 use serde::Serialize;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::lockouts;
 use super::recovery_wait::{RecoveryGoal, ServiceSet, await_recovery, print_progress};
 use super::retry::retry_while;
 use super::status::query_health;
@@ -229,6 +230,9 @@ async fn plan(app: &App, health: &Health, args: &UpgradeArgs) -> Result<Plan, Fa
     if !args.ignore_problems && plan.restarts().next().is_some() {
         obstacles
             .extend(health.problems.iter().map(|problem| format!("{} (--ignore-problems accepts that)", problem.text)));
+    }
+    if !args.accept_lockout && plan.nodes.iter().any(UpgradeStep::begins_to_enforce) {
+        obstacles.extend(lockouts::find(app, services.map_or(&[], |state| &state.defined.services)).await?);
     }
     plan.obstacles.extend(obstacles);
     Ok(plan)

@@ -27,13 +27,13 @@ pub fn whoami(response: &v1::GetCallerResponse) -> Value {
 }
 
 /// Output of the commands that change the access mode.
-pub fn mode(revision: u64, mode: i32, trial_end: Option<&prost_types::Timestamp>) -> Value {
-    json!({ "revision": revision, "mode": enum_name::<v1::AccessMode>(mode), "trial_end_time": trial_end.and_then(rfc3339) })
+pub fn mode(revision: u64, mode: i32) -> Value {
+    json!({ "revision": revision, "mode": enum_name::<v1::AccessMode>(mode) })
 }
 
 /// `access`, `access rules` and `access key list`.
 pub fn state(response: &v1::GetAccessResponse) -> Value {
-    let mut json = mode(response.revision, response.mode, response.trial_end_time.as_ref());
+    let mut json = mode(response.revision, response.mode);
     json["rules"] = json!(response.rules.clone().map(Rules::from));
     json["keys"] = response.keys.iter().map(key).collect();
     json

@@ -1,10 +1,8 @@
 //! Callers, access rules, keys and refusals as text.
 
-use prost_types::Timestamp;
 use quorate::v1;
 
 use crate::formatting::{enum_name, escape, or_dash, plural, time_or_dash};
-use crate::hints::qualified;
 use crate::output::{Paint, Tone};
 use crate::rules::Rules;
 
@@ -40,30 +38,23 @@ pub fn whoami(response: &v1::GetCallerResponse) -> String {
         ("Shows", response.shows.join(", ")),
         ("Groups", response.groups.join(", ")),
         ("May", response.may.join(", ")),
-        ("Mode", mode(response.mode, response.trial_end_time.as_ref())),
+        ("Mode", mode(response.mode)),
     ];
     let rows = rows.into_iter().chain(response.expire_time.as_ref().map(|end| ("Expires", time_or_dash(Some(end)))));
     rows.map(|(name, value)| format!("{name:<9}{}\n", escape(&or_dash(&value)))).collect()
 }
 
 /// Formats an access mode with its meaning.
-pub fn mode(mode: i32, trial_end: Option<&Timestamp>) -> String {
-    match (v1::AccessMode::try_from(mode), trial_end) {
-        (Ok(v1::AccessMode::Open), _) => "open: everybody may do everything".to_owned(),
-        (Ok(v1::AccessMode::Guarded), _) => {
-            "guarded: the rules decide about accounts, and about calls that need root or define".to_owned()
-        }
-        (_, Some(_)) => {
-            let confirm = qualified("quorate access confirm");
-            format!("enforced on trial until {}; to keep it, run: {confirm}", time_or_dash(trial_end))
-        }
+pub fn mode(mode: i32) -> String {
+    match v1::AccessMode::try_from(mode) {
+        Ok(v1::AccessMode::Open) => "open: everybody may do everything".to_owned(),
         _ => enum_name::<v1::AccessMode>(mode),
     }
 }
 
 pub fn state(response: &v1::GetAccessResponse, paint: Paint) -> String {
     let v1::AccessRules { accounts, spaces } = response.rules.clone().unwrap_or_default();
-    let mode = mode(response.mode, response.trial_end_time.as_ref());
+    let mode = mode(response.mode);
     let mut parts = vec![format!("Mode      {mode}\nRevision  {}\n", response.revision)];
     if !accounts.is_empty() {
         let rows = accounts

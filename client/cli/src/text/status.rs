@@ -44,8 +44,6 @@ fn summary(health: &Health, paint: Paint) -> String {
         health.drained().iter().map(|entry| ("Drained", with_reason(escape(&entry.node_name), &entry.reason)));
     let scoped = |entry: &Maintenance| with_reason(scope(&entry.node_name, &entry.service), &entry.reason);
     rows.extend(drained.chain(health.maintenance().iter().map(|entry| ("Maintenance", scoped(entry)))));
-    let trial = |end| ("Access", super::access::mode(quorate::v1::AccessMode::Enforced.into(), Some(end)));
-    rows.extend(health.trial_end.as_ref().map(trial));
     // Each cluster of clusters above this one, with its tickets.
     for level in &health.levels {
         rows.push(("Above", escape(&level.text())));

@@ -43,7 +43,7 @@ fn each_node_gets_its_links_by_priority() {
 
 #[test]
 fn ordinary_users_cannot_define_services_on_an_imported_node() {
-    assert_eq!(value(&example(), "nodes/n1.toml", "access.mode"), r#""guarded""#);
+    assert_eq!(value(&example(), "nodes/n1.toml", "tls.peer.secret_file"), r#""/etc/quorate/secret""#);
 }
 
 #[test]

@@ -219,6 +219,10 @@ impl QuorumService for Mock {
         Err(not_mocked())
     }
 
+    async fn form_cluster(&self, _: Request<v1::FormClusterRequest>) -> Reply<v1::FormClusterResponse> {
+        Err(not_mocked())
+    }
+
     async fn force_new_cluster(&self, _: Request<v1::ForceNewClusterRequest>) -> Reply<v1::ForceNewClusterResponse> {
         Err(not_mocked())
     }

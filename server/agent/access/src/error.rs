@@ -17,7 +17,7 @@ pub enum AccessError {
         /// The right or access that the caller lacks.
         lacks: String,
         /// A hint at the remedy, with a leading separator; or empty.
-        hint: &'static str,
+        hint: String,
     },
     /// The access key is not accepted.
     #[error("{0}")]

@@ -13,7 +13,7 @@ use quorate_proto::store::v1::AccessRequest;
 
 use super::{
     audit::Audit, expiry::ExpiryMonitor, file, limits::AccountUsage, peer_requests, policy::AccessPolicy,
-    report::AccessReport, trial,
+    report::AccessReport,
 };
 
 /// Settings and shared state that a gate gets from its agent.
@@ -21,8 +21,10 @@ use super::{
 pub struct GateOptions {
     /// The name of the node.
     pub node: Arc<str>,
-    /// The least strict mode that this agent uses.
-    pub min_mode: AccessMode,
+    /// The mode in the agent's configuration.
+    pub mode: AccessMode,
+    /// The name of the level, if it is a cluster of clusters.
+    pub upper_level: Option<String>,
     /// Folder for the copy of the rules. The seat of a site has no folder.
     pub folder: Option<Arc<Path>>,
     /// The keys of the agent's services.
@@ -88,7 +90,6 @@ impl Gate {
                 self.rules.follow(),
                 futures_util::future::OptionFuture::from(writer),
                 peer_requests::serve(self.clone(), requests),
-                trial::run(&self),
                 self.expiry.run(&self),
                 self.audit.summarize_refusals(),
                 self.audit.summarize_actions(),
@@ -107,7 +108,13 @@ impl Gate {
     /// Returns the access mode in effect at this agent.
     #[must_use]
     pub fn mode(&self, rules: &AccessState) -> AccessMode {
-        rules.mode.max(self.options.min_mode)
+        rules.mode_at(self.options.mode)
+    }
+
+    /// Returns the mode in the agent's configuration.
+    #[must_use]
+    pub fn configured_mode(&self) -> AccessMode {
+        self.options.mode
     }
 
     pub(super) fn author(&self, credentials: &Credentials, subject: &Subject) -> Author {

@@ -1,6 +1,6 @@
 //! Authentication: derives a caller's credentials from its connection and request.
 
-use std::{net::IpAddr, sync::Arc};
+use std::{net::SocketAddr, sync::Arc};
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use hyper::{
@@ -10,7 +10,7 @@ use hyper::{
 use prost::Message;
 use quorate_agent_services::keys;
 use quorate_agent_transport::{LocalAddr, SocketInfo, local_user};
-use quorate_core::access::{Credentials, KeyError};
+use quorate_core::access::{Credentials, KeyError, LOCAL_GROUP};
 use quorate_proto::store::v1 as pb;
 use rustix::process::geteuid;
 use rustls::pki_types::CertificateDer;
@@ -20,13 +20,17 @@ use super::{
     gate::{ApiTrust, Gate},
 };
 
-/// Marks a call from the web page. The browser's OS user is ignored, since any page in that browser could act as this
-/// user.
+/// Marks a call from the web page.
 #[derive(Clone, Copy, Debug)]
 pub struct BrowserCaller {
-    /// IP address of the browser.
-    pub address: IpAddr,
-    /// Whether the call changes something. If so, the rules apply in every mode.
+    /// The browser's end of the connection.
+    pub remote: SocketAddr,
+    /// The agent's end.
+    pub local: SocketAddr,
+    /// Whether the connection uses TLS.
+    pub is_tls: bool,
+    /// Whether the call changes something. If so, the rules apply in every mode, and the browser's OS user does not count: any
+    /// page in that browser could act as this user.
     pub is_change: bool,
 }
 
@@ -38,19 +42,32 @@ impl VerifiedCredentials {
     /// Encodes the credentials as a header for the agent that holds the seat.
     #[must_use]
     pub fn encode(&self) -> String {
-        let Credentials { shows, address, is_owner: owner, is_unix_socket: socket, proven, weak, strict } =
+        let Credentials { shows, address, is_owner, is_local, is_in_group, is_unix_socket, proven, weak, strict } =
             (*self.0).clone();
         let (shows, address) = (shows.iter().map(ToString::to_string).collect(), address.to_string());
-        BASE64_STANDARD.encode(pb::Credentials { shows, address, owner, socket, proven, weak, strict }.encode_to_vec())
+        let (owner, local, in_group, socket) = (is_owner, is_local, is_in_group, is_unix_socket);
+        let message = pb::Credentials { shows, address, owner, socket, proven, weak, strict, local, in_group };
+        BASE64_STANDARD.encode(message.encode_to_vec())
     }
 
     /// Decodes the credentials from a header.
     #[must_use]
     pub fn decode(header: &[u8]) -> Option<Self> {
         let message = pb::Credentials::decode(BASE64_STANDARD.decode(header).ok()?.as_slice()).ok()?;
-        let pb::Credentials { shows, address, owner: is_owner, socket: is_unix_socket, proven, weak, strict } = message;
+        let pb::Credentials { shows, address, owner, socket, proven, weak, strict, local, in_group } = message;
         let (shows, address) = (shows.into_iter().map(Arc::from).collect(), address.into());
-        Some(Self(Arc::new(Credentials { shows, address, is_owner, is_unix_socket, proven, weak, strict })))
+        let (is_owner, is_local, is_in_group, is_unix_socket) = (owner, local, in_group, socket);
+        Some(Self(Arc::new(Credentials {
+            shows,
+            address,
+            is_owner,
+            is_local,
+            is_in_group,
+            is_unix_socket,
+            proven,
+            weak,
+            strict,
+        })))
     }
 }
 
@@ -74,10 +91,11 @@ pub(super) async fn authenticate(gate: &Gate, headers: &HeaderMap, extensions: &
     let (credentials, is_local, is_tls) = match (verified, socket, extensions.get::<BrowserCaller>()) {
         (Some(VerifiedCredentials(credentials)), ..) => return without_faults(credentials.clone()),
         (_, Some(socket), _) => (cached_credentials(gate, socket), socket.is_local(), socket.is_tls),
-        (_, _, Some(BrowserCaller { address, is_change })) => {
-            let credentials =
-                Credentials { address: address.to_string().into(), strict: *is_change, ..Credentials::default() };
-            (Arc::new(credentials), address.is_loopback(), false)
+        (_, _, Some(&BrowserCaller { remote, local, is_tls, is_change })) => {
+            let is_local = local_user::is_local(remote, local);
+            let uid = (is_local && !is_change).then(|| local_user::uid(remote, local)).flatten();
+            let address = remote.ip().to_canonical().to_string().into();
+            (Arc::new(Credentials { address, strict: is_change, ..user_credentials(uid) }), is_local, is_tls)
         }
         _ => (Arc::default(), false, false),
     };
@@ -157,13 +175,25 @@ fn connection_credentials(gate: &Gate, socket: &SocketInfo) -> Credentials {
     let certificate = socket.certificate.as_deref().filter(|_| gate.options.api_tls != ApiTrust::OwnAuthority);
     certificate.inspect(|certificate| expiry::check_certificate(gate, certificate));
     let names = certificate.into_iter().flat_map(quorate_tls::identities);
-    let users = uid.and_then(quorate_processes::user_name).into_iter().chain(uid.map(|uid| uid.to_string()));
+    let user = user_credentials(uid);
     Credentials {
-        shows: names.chain(users.map(|user| format!("os:{user}"))).map(Arc::from).collect(),
+        shows: names.map(Arc::from).chain(user.shows).collect(),
         address: address.into(),
-        is_owner: uid.is_some_and(|uid| uid == 0 || uid == geteuid().as_raw()),
         is_unix_socket: matches!(socket.local, LocalAddr::Unix { .. }),
         proven: certificate.is_some(),
+        ..user
+    }
+}
+
+/// Returns the credentials of a user of this machine. Without a user there are none.
+fn user_credentials(uid: Option<u32>) -> Credentials {
+    let Some(uid) = uid else { return Credentials::default() };
+    let name = quorate_processes::user_name(uid);
+    Credentials {
+        is_owner: uid == 0 || uid == geteuid().as_raw(),
+        is_local: true,
+        is_in_group: name.as_ref().is_some_and(|name| quorate_processes::is_in_group(name, LOCAL_GROUP)),
+        shows: name.into_iter().chain([uid.to_string()]).map(|user| format!("os:{user}").into()).collect(),
         ..Credentials::default()
     }
 }
@@ -181,7 +211,8 @@ mod tests {
         let _valid = gate.options.service_keys.add("qs.1", "web");
         let from = async |address: [u8; 4], key: &str| {
             let (headers, mut from) = ([(AUTHORIZATION, format!("Bearer {key}").parse().unwrap())], Extensions::new());
-            from.insert(BrowserCaller { address: address.into(), is_change: false });
+            let (remote, local) = ((address, 1).into(), ([127, 0, 0, 1], 2).into());
+            from.insert(BrowserCaller { remote, local, is_tls: false, is_change: false });
             let shown = authenticate(&gate, &headers.into_iter().collect(), &from).await;
             (shown.bad_key, shown.credentials.shows.len())
         };

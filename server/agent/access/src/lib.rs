@@ -24,8 +24,8 @@ mod methods;
 pub mod peer_requests;
 mod permit;
 mod policy;
+mod remedy;
 mod report;
-mod trial;
 
 pub use self::{
     error::AccessError,

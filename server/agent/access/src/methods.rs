@@ -88,6 +88,7 @@ impl Method {
     pub fn need(&self) -> Option<Need> {
         match self.right {
             v1::Right::Anyone | v1::Right::Holder => None,
+            v1::Right::Members => Some(Need::Members),
             v1::Right::See => Some(Need::Right(Right::See)),
             v1::Right::Use => Some(Need::Right(Right::Use)),
             v1::Right::Operate => Some(Need::Right(Right::Operate)),
@@ -109,7 +110,13 @@ impl Method {
     /// Whether the method is for operators.
     #[must_use]
     pub fn is_for_operators(&self) -> bool {
-        !matches!(self.right, v1::Right::Anyone | v1::Right::Holder | v1::Right::See | v1::Right::Use)
+        !self.only_reads() && !matches!(self.right, v1::Right::Anyone | v1::Right::Holder | v1::Right::Use)
+    }
+
+    /// Whether the method needs a right only to read.
+    #[must_use]
+    pub fn only_reads(&self) -> bool {
+        matches!(self.right, v1::Right::Members | v1::Right::See)
     }
 
     /// Returns the name of the method's right, for metrics.
@@ -118,7 +125,7 @@ impl Method {
         match self.right {
             v1::Right::Anyone => "anyone",
             v1::Right::Holder => "holder",
-            v1::Right::See => "see",
+            v1::Right::Members | v1::Right::See => "see",
             v1::Right::Use => "use",
             v1::Right::Operate | v1::Right::OperateService => "operate",
             v1::Right::Define => "define",

@@ -12,8 +12,8 @@ use quorate_agent_transport::SocketInfo;
 use quorate_agent_wire::access as records;
 use quorate_core::{
     access::{
-        ANONYMOUS, AccessMode, AccessState, Author, Credentials, KeyError, Need, PathAccess, PathFilter, Right,
-        Subject, bind_secret,
+        ANONYMOUS, AccessMode, AccessState, Author, Credentials, KeyError, Need, PathAccess, PathFilter, Subject,
+        bind_secret,
     },
     types::{Path, Secret},
     wire::Permission,
@@ -27,6 +27,7 @@ use super::{
     identity::{self, Authentication, VerifiedCredentials},
     limits::WatchGuard,
     methods::Method,
+    remedy,
 };
 
 /// The access decisions of one call. Clones share them.
@@ -63,7 +64,7 @@ impl Permit {
     ) -> Result<Self, AccessError> {
         // Operator calls and writes to a higher level may bypass every log that refuses decisions made under older
         // rules (A6).
-        let is_enforced = gate.rules.get().mode == AccessMode::Enforced;
+        let is_enforced = gate.mode(&gate.rules.get()) == AccessMode::Enforced;
         let bypasses_logs =
             method.is_for_operators() || is_for_upper_level && is_enforced && method.right == v1::Right::Use;
         let is_stale = bypasses_logs && !gate.rules.refresh().await && is_enforced;
@@ -76,10 +77,10 @@ impl Permit {
         }
         // An agent without quorum may have missed a new key. The client must try another agent, not give up.
         let is_unsure = bad_key == Some(KeyError::Unknown) && gate.handle.epoch() == 0;
-        if is_unsure || !has_rules && !credentials.is_superuser() {
+        let rules = gate.rules.get();
+        if is_unsure || !has_rules && !rules.identify(&credentials, wall()).is_ok_and(|subject| subject.superuser) {
             return Err(AccessError::NoRules);
         }
-        let rules = gate.rules.get();
         let (subject, decision) = (Subject::default(), Decision::Allowed);
         let (needs, socket) = (Vec::new(), extensions.get::<SocketInfo>());
         let reconnect = socket.filter(|_| key_is_certificate).map(|socket| socket.cancel.clone());
@@ -149,9 +150,7 @@ impl Permit {
     #[must_use]
     pub fn allows(&self, need: &Need) -> bool {
         let is_refused = |CallState { gate, rules, credentials, subject, .. }: &mut CallState| {
-            rules
-                .unmet_need(subject, need)
-                .is_some_and(|unmet| rules.refuses(gate.mode(rules), credentials, subject, &unmet))
+            credentials.is_held_to_rules(gate.mode(rules)) && rules.unmet_need(subject, need).is_some()
         };
         !self.with_state(is_refused).unwrap_or(false)
     }
@@ -296,9 +295,10 @@ impl Permit {
     #[must_use]
     pub fn credentials_for_upper_level(&self, site: &str) -> VerifiedCredentials {
         let verified = self.with_state(|call| {
-            let Subject { account, weak, .. } = &call.subject;
+            let Subject { ref account, superuser, is_in_group, weak, .. } = call.subject;
             let shows = [format!("site:{site}/{account}").into(), format!("account:{account}").into()].into();
-            VerifiedCredentials(Arc::new(Credentials { shows, weak: *weak, ..(*call.credentials).clone() }))
+            let credentials = (*call.credentials).clone();
+            VerifiedCredentials(Arc::new(Credentials { shows, is_owner: superuser, is_in_group, weak, ..credentials }))
         });
         verified.unwrap_or_default()
     }
@@ -309,9 +309,8 @@ impl Permit {
 }
 
 impl CallState {
-    /// Returns the mode that applies to the caller.
     fn mode(&self) -> AccessMode {
-        self.subject.mode(self.gate.mode(&self.rules), &self.credentials)
+        self.gate.mode(&self.rules)
     }
 
     fn identify(&mut self) -> Result<(), AccessError> {
@@ -358,7 +357,7 @@ impl CallState {
     ) -> Result<(), AccessError> {
         let (author, mode) = (self.gate.author(&self.credentials, subject), self.gate.mode(rules));
         self.gate.report.record((author.clone(), &self.method.name, unmet.to_string()), &self.credentials, need);
-        if !rules.refuses(mode, &self.credentials, subject, unmet) {
+        if !self.credentials.is_held_to_rules(mode) {
             self.decision = self.decision.max(Decision::Reported);
             return Ok(());
         }
@@ -367,18 +366,7 @@ impl CallState {
         }
         self.decision = Decision::Refused;
         self.gate.audit.record_refusal(author, format!("{} without {unmet}", self.method.name));
-        let is_privileged = matches!(unmet, Need::Right(Right::Root | Right::Define(_)) | Need::AnyDefine);
-        let hint = match subject.mode(mode, &self.credentials) {
-            AccessMode::Guarded if self.credentials.proven => "; the rules give this certificate no account",
-            AccessMode::Guarded if !self.credentials.strict => {
-                "; run it as root on a member, at that member's own agent (see --endpoint and QUORATE_ENDPOINTS), or show an \
-                 access key or a certificate"
-            }
-            _ if is_privileged && self.credentials.is_owner => {
-                "; a TCP connection does not prove root: use the agent's Unix socket, or an access key"
-            }
-            _ => "",
-        };
+        let hint = remedy::hint(rules, subject, unmet, self.gate.options.upper_level.as_deref());
         let caller = match &*subject.credential {
             "" => format!("account {}", subject.account),
             credential => format!("account {} ({credential})", subject.account),

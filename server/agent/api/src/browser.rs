@@ -44,7 +44,7 @@ fn admit<B>(request: &mut Request<B>) -> bool {
     );
     match (right, request.extensions_mut().get_mut::<BrowserCaller>()) {
         // The output of services may have secrets, and in the mode `open` this port shows everything to everybody.
-        (Some(Right::Anyone | Right::See), _) => !request.uri().path().ends_with("/ReadServiceOutput"),
+        (Some(Right::Anyone | Right::Members | Right::See), _) => !request.uri().path().ends_with("/ReadServiceOutput"),
         (Some(Right::OperateService), Some(browser)) if has_key => {
             browser.is_change = true;
             true

@@ -20,7 +20,7 @@ use hyper::{
 use prost::Message;
 use quorate_agent_access::Method;
 use quorate_core::{Readiness, StaleReason};
-use quorate_proto::v1::{EventKind, Right, WatchEventsRequest};
+use quorate_proto::v1::{EventKind, WatchEventsRequest};
 use tonic::{Status, body::Body};
 use tower::{Layer, Service};
 
@@ -196,7 +196,7 @@ fn staleness_check(method: &Method) -> StalenessCheck {
 
 /// Whether a call can end at any moment without leaving its outcome unknown: it reads, or it waits in a queue.
 fn may_interrupt(method: &Method) -> bool {
-    method.right == Right::See || QUEUEING_METHODS.contains(&&*method.name)
+    method.only_reads() || QUEUEING_METHODS.contains(&&*method.name)
 }
 
 impl Context {

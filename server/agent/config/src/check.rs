@@ -11,6 +11,7 @@ use super::{
     log_filter::filter,
     model::{
         AccessConfig, Config, DiscoveryConfig, LogConfig, LogFormat, MULTICAST_GROUP, MulticastConfig, NetworkConfig,
+        PeerMode, PlainPeers,
     },
     origin::{ConfigError, Origins},
     sections::{CoordinationDraft, LimitsDraft, QuorumConfig, QuorumDraft, TimingDraft},
@@ -90,6 +91,7 @@ fn resolve_level(draft: Draft, level: u32, origins: &Origins) -> Result<Config, 
         ));
     }
     check_core_settings(&config, origins)?;
+    check_plain_peers(&config, origins)?;
     if let Some(above) = draft.above {
         let origins = origins.below("above");
         let above = resolve_level(above.complete(&config, &origins)?, level + 1, &origins)?;
@@ -100,6 +102,24 @@ fn resolve_level(draft: Draft, level: u32, origins: &Origins) -> Result<Config, 
         config.above = Some(Box::new(above));
     }
     Ok(config)
+}
+
+/// Refuses a listener at which strangers could become members (A20).
+fn check_plain_peers(config: &Config, origins: &Origins) -> Result<(), ConfigError> {
+    let Config { tls, networks, level, .. } = config;
+    let exposed = networks.iter().position(|network| !network.listen.ip().is_loopback());
+    let Some(index) = exposed.filter(|_| tls.accepts_plain_peers() && tls.plain_peers == PlainPeers::OwnUser) else {
+        return Ok(());
+    };
+    let remedy = match (tls.peer_mode, level) {
+        (PeerMode::Require, 0) => "set tls.peer.authority = \"cluster\"",
+        (PeerMode::Require, _) => "name certificates in [above.tls.peer]",
+        _ => "remove tls.peer.mode",
+    };
+    let rule = format!(
+        "strangers could join in plain text: {remedy}, or for a move to TLS insecure_plain_text = \"on\" there"
+    );
+    Err(origins.error(&format!("network.{index}.listen"), networks[index].listen, rule))
 }
 
 /// Returns warnings about settings that are allowed but look like mistakes.

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     above::AboveDraft,
-    model::{Config, DiscoveryConfig, LogFormat, NetworkConfig, PeerMode, TlsConfig},
+    model::{Config, DiscoveryConfig, LogFormat, NetworkConfig, PeerMode, PlainPeers, TlsConfig},
     origin::{ConfigError, Origins},
     sections::{CoordinationDraft, LimitsDraft, QuorumDraft, TimingDraft},
     table::draft,
@@ -83,7 +83,7 @@ draft! {
 draft! {
     /// `[access]`
     AccessDraft in "access." {
-        /// The least strict access mode of this agent: "open" or "guarded" [default: open]
+        /// Who may call this agent: "enforced" (the rules decide), or "open" (everybody may do everything) [default: enforced]
         mode: Slot<AccessMode> => access_mode "MODE",
         /// A user as which services may run on this node; may be given several times [default: any user]
         service_users: Option<Vec<String>> => service_user "USER",
@@ -95,8 +95,8 @@ draft! {
     HttpDraft in "http." {
         /// Where metrics, health and a page for browsers are served over HTTP, or "off" [default: 127.0.0.1:7601]
         listen: Slot<Option<SocketAddr>> => http_listen "ADDR",
-        /// Serve the web page there, which shows the cluster to anyone who can reach it: "on" or "off" [default: on, unless
-        /// the API uses TLS]
+        /// Serve the web page and the targets for Prometheus there: "on" or "off" [default: on, unless the API has
+        /// certificates from files]
         page: Slot<bool> => http_page "WHETHER",
     }
 }
@@ -155,7 +155,7 @@ pub(super) struct TlsDraft {
 }
 
 draft! {
-    /// `[tls.peer]`: on when anything in it is set.
+    /// `[tls.peer]`: on when it names files or an authority.
     PeerTlsDraft in "tls.peer." {
         /// This node's certificate for peers (PEM), with the name of the node; enables TLS between nodes
         certificate: Slot<PathBuf> => peer_tls_certificate "FILE",
@@ -167,6 +167,10 @@ draft! {
         authority: Slot<Authority> => peer_tls_authority "SOURCE",
         /// TLS between nodes: allow, prefer or require; the first two also accept plain text [default: require]
         mode: Slot<PeerMode> => peer_tls_mode "MODE",
+        /// File with the cluster's secret, by which new nodes get certificates of its own CA without an invitation
+        secret_file: Slot<PathBuf> => peer_tls_secret_file "FILE",
+        /// With on, anybody who reaches a peer port without TLS can become a member, and so root on all nodes [default: off]
+        insecure_plain_text: Slot<bool> => peer_insecure_plain_text "SWITCH",
     }
 }
 
@@ -301,6 +305,8 @@ impl From<&TlsConfig> for TlsDraft {
         let peer = PeerTlsDraft {
             authority: tls.own_authority.then_some(Text(Authority::Cluster)),
             mode: (tls.own_authority || tls.peer_mode != PeerMode::Require).then_some(Text(tls.peer_mode)),
+            secret_file: tls.secret_file.clone().map(Text),
+            insecure_plain_text: (tls.plain_peers == PlainPeers::Anybody).then_some(Text(true)),
             ..peer.unwrap_or_default()
         };
         let api = tls.api.as_ref().map(|api| ApiTlsDraft {

@@ -41,7 +41,7 @@ pub use self::{
     log_filter::filter,
     model::{
         AccessConfig, ApiTlsConfig, Config, DiscoveryConfig, LogConfig, LogFormat, MulticastConfig, NetworkConfig,
-        PeerMode, PeerTlsConfig, TlsConfig,
+        PeerMode, PeerTlsConfig, PlainPeers, TlsConfig,
     },
     origin::ConfigError,
     sections::{CoordinationConfig, LimitsConfig, QuorumConfig, TimingConfig},

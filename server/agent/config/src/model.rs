@@ -13,7 +13,10 @@ use quorate_core::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::sections::{CoordinationConfig, LimitsConfig, QuorumConfig, TimingConfig};
+use super::{
+    hosts,
+    sections::{CoordinationConfig, LimitsConfig, QuorumConfig, TimingConfig},
+};
 
 /// Default multicast group.
 pub(super) const MULTICAST_GROUP: &str = "239.255.74.1:7400";
@@ -42,8 +45,7 @@ pub struct Config {
     pub access: AccessConfig,
     /// Where metrics, health and the page are served over HTTP; none when switched off.
     pub http_listen: Option<SocketAddr>,
-    /// Whether the browser page is served over HTTP. It shows the cluster to any client that reaches it. Defaults to
-    /// on, unless the API uses TLS.
+    /// Whether the browser page and the targets for Prometheus are served over HTTP.
     pub http_page: bool,
     /// Where clients of etcd's protocol are served; none when switched off.
     pub etcd_listen: Option<SocketAddr>,
@@ -87,6 +89,14 @@ pub struct NetworkConfig {
     pub advertise: Address,
 }
 
+impl NetworkConfig {
+    /// Whether only this machine reaches the node on this network.
+    #[must_use]
+    pub fn is_loopback(&self) -> bool {
+        self.listen.ip().is_loopback() && hosts::is_loopback(self.advertise.as_str())
+    }
+}
+
 /// Settings for the discovery of peers.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DiscoveryConfig {
@@ -122,10 +132,32 @@ pub struct TlsConfig {
     pub own_authority: bool,
     /// Whether a node with TLS for peers still uses plain text.
     pub peer_mode: PeerMode,
+    /// The file with the cluster's secret; only with `own_authority`.
+    pub secret_file: Option<PathBuf>,
+    /// Who is a peer in plain text, where that is still spoken.
+    pub plain_peers: PlainPeers,
     /// For clients of the API, with certificates from files.
     pub api: Option<ApiTlsConfig>,
     /// For clients of the API, with certificates from the cluster's own CA; only with `own_authority`, and never with `api`.
     pub api_authority: bool,
+}
+
+impl TlsConfig {
+    /// Whether peers may speak plain text.
+    #[must_use]
+    pub fn accepts_plain_peers(&self) -> bool {
+        self.peer.is_none() && !self.own_authority || self.peer_mode != PeerMode::Require
+    }
+}
+
+/// Who can be a peer without a certificate.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub enum PlainPeers {
+    /// Agents of the same user on the same machine (A18).
+    #[default]
+    OwnUser,
+    /// Anybody, as `insecure_plain_text` says.
+    Anybody,
 }
 
 /// How far a node has moved from plain text to TLS.
@@ -167,7 +199,7 @@ pub struct ApiTlsConfig {
 /// This node's local access settings.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct AccessConfig {
-    /// The least strict mode that this agent uses.
+    /// The mode of this agent, unless the whole cluster enforces the rules.
     pub mode: AccessMode,
     /// The users as which services may run on this node; all if none.
     pub service_users: Option<Vec<String>>,

@@ -6,11 +6,15 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use quorate_core::{
     Settings,
-    settings::{Limits, MAX_VOTERS},
+    settings::{Forming, Limits, MAX_VOTERS},
     types::{Candidacy, Features, Identity, Profile, Secret},
 };
 
-use super::{bounds::defaults, model::Config, table::section};
+use super::{
+    bounds::defaults,
+    model::{Config, NetworkConfig},
+    table::section,
+};
 
 const fn seconds(count: u64) -> Duration {
     Duration::from_secs(count)
@@ -19,8 +23,11 @@ const fn seconds(count: u64) -> Duration {
 section! {
     /// `[quorum]`: voters and leases.
     QuorumConfig, QuorumDraft in "quorum.", |core| {
-        /// Form the cluster once this many nodes that may vote are in one view [default: 0, never]
+        /// How many nodes that may vote must be in one view to form the cluster [default: 0, this node only joins]
         bootstrap_expect: usize = 0, 0..=MAX_VOTERS;
+        /// Form the cluster without `quorated init` or `quorate form`; nodes that have lost their disks can then form a
+        /// second one: on or off [default: off]
+        unsafe_form_at_start: bool = false;
         /// Whether this node may be a voter: "auto", "never", or "witness" for a node that only votes [default: auto]
         vote as "HOW": Candidacy = Candidacy::Auto;
         /// How long quorum lasts without a renewal; at least 3 heartbeats [default: 400ms]
@@ -143,6 +150,8 @@ impl Config {
             lease: self.quorum.lease,
             voter_grace: self.quorum.voter_grace,
             profile: Arc::new(self.profile()),
+            forming: self.forming(),
+            access_mode: self.access.mode,
             slack: defaults(self.level).slack,
             secret: Secret(*uuid::Uuid::new_v4().as_bytes()),
             history: limits.history,
@@ -161,6 +170,12 @@ impl Config {
             },
             ..Settings::new(&self.cluster, identity, endpoints)
         }
+    }
+
+    /// Returns whether the configuration alone lets the node form a cluster. On one machine, no node can be cut off (Q8).
+    fn forming(&self) -> Forming {
+        let is_allowed = self.quorum.unsafe_form_at_start || self.networks.iter().all(NetworkConfig::is_loopback);
+        if is_allowed { Forming::Allowed } else { Forming::Never }
     }
 
     /// Returns the profile that the node announces.

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use super::{
     draft::{ApiTlsDraft, PeerTlsDraft, TlsDraft},
-    model::{ApiTlsConfig, PeerTlsConfig, TlsConfig},
+    model::{ApiTlsConfig, PeerTlsConfig, PlainPeers, TlsConfig},
     origin::{ConfigError, Origins},
     value::{Authority, Slot, Text, Value},
 };
@@ -14,7 +14,7 @@ type OptionalPath = Option<PathBuf>;
 
 /// Turns the draft into a valid TLS configuration.
 pub(super) fn resolve(draft: TlsDraft, level: u32, origins: &Origins) -> Result<TlsConfig, ConfigError> {
-    let PeerTlsDraft { certificate, key, ca, authority, mode } = draft.peer.clone();
+    let PeerTlsDraft { certificate, key, ca, authority, mode, secret_file, insecure_plain_text } = draft.peer.clone();
     let has_files = certificate.is_some() || key.is_some() || ca.is_some();
     let refuse =
         |Text(value): &Text<Authority>, rule: &str| Err(origins.error("tls.peer.authority", value.show(), rule));
@@ -35,7 +35,17 @@ pub(super) fn resolve(draft: TlsDraft, level: u32, origins: &Origins) -> Result<
         _ => {}
     }
     let own_authority = authority == Some(Text(Authority::Cluster));
+    let secret_file = file("tls.peer.secret_file", secret_file, origins)?;
+    if let Some(path) = secret_file.as_ref().filter(|_| !own_authority) {
+        return Err(origins.error(
+            "tls.peer.secret_file",
+            path.display(),
+            "tls.peer.authority must be \"cluster\" too",
+        ));
+    }
     Ok(TlsConfig {
+        secret_file,
+        plain_peers: if insecure_plain_text == Some(Text(true)) { PlainPeers::Anybody } else { PlainPeers::OwnUser },
         peer: peer(draft.peer, origins)?,
         own_authority,
         api_authority: has_api_authority(&draft.api, own_authority, origins)?,

@@ -209,13 +209,13 @@ impl Value for Network {
 }
 
 impl Value for AccessMode {
-    const WHAT: &'static str = "\"open\" or \"guarded\"";
+    const WHAT: &'static str = "\"enforced\" or \"open\"";
 
     fn read(text: &str) -> Result<Self, String> {
         match text {
+            "enforced" => Ok(Self::Enforced),
             "open" => Ok(Self::Open),
-            "guarded" => Ok(Self::Guarded),
-            "enforced" => Err("the whole cluster enforces rules: run `quorate access enforce`".into()),
+            "guarded" => Err("this mode has ended: remove the key, and the rules decide".into()),
             _ => Err("unknown mode".into()),
         }
     }

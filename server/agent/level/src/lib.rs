@@ -136,7 +136,8 @@ impl Level {
         });
         let options = GateOptions {
             node: config.node_name.as_str().into(),
-            min_mode: config.access.mode,
+            mode: config.access.mode,
+            upper_level: (config.level > 0).then(|| config.cluster.clone()),
             folder: (config.level == 0).then(|| config.data_dir.as_path().into()),
             service_keys: inputs.service_keys,
             max_connections: config.limits.max_connections,

@@ -17,7 +17,7 @@ use std::{
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use prost::Message as _;
-use quorate_agent_config::{Config, PeerMode, PeerTlsConfig, TlsConfig};
+use quorate_agent_config::{Config, PeerMode, PeerTlsConfig, PlainPeers, TlsConfig};
 use quorate_agent_host::{dns::Dns, own_program::OWN_PROGRAM, store::peers};
 use quorate_agent_tls::{KnownCertificates, PeerTls};
 use quorate_agent_transport::{Connector, report_holder_end};
@@ -55,6 +55,8 @@ pub struct Reporter {
     pub tls: Option<PeerTlsConfig>,
     /// Whether agents still use plain text between each other.
     pub peer_mode: PeerMode,
+    /// Who is a peer in plain text.
+    pub plain_peers: PlainPeers,
     /// Whether the data folder has a certificate of the cluster's own CA.
     pub own_authority: bool,
     /// The DNS servers to ask instead of those of the system.
@@ -84,7 +86,7 @@ impl Reporter {
             })
         });
         let (agent, node) = (ProcessId::current()?, config.node_name.to_string());
-        let TlsConfig { peer_mode, own_authority, .. } = config.tls;
+        let TlsConfig { peer_mode, plain_peers, own_authority, .. } = config.tls;
         let (data_dir, dns_servers) = (absolute(&config.data_dir)?, config.discovery.dns_servers.clone());
         Ok(Self {
             agent,
@@ -93,6 +95,7 @@ impl Reporter {
             data_dir,
             tls: tls.transpose()?,
             peer_mode,
+            plain_peers,
             own_authority,
             dns_servers,
         })
@@ -120,10 +123,11 @@ impl Reporter {
             sleep(RETRY_INTERVAL).await;
         }
         let node = NodeName::new(&self.node).map_err(|error| error.to_string())?;
-        let Self { peer_mode, own_authority, .. } = *self;
+        let Self { peer_mode, plain_peers, own_authority, .. } = *self;
         let tls = TlsConfig { peer: self.tls.clone(), peer_mode, own_authority, ..TlsConfig::default() };
         let tls = PeerTls::from_config(&tls, &node, &self.data_dir, &KnownCertificates::load(&self.data_dir));
-        let connector = Connector { tls: tls.map_err(|error| error.to_string())?, dns: Dns::new(&self.dns_servers) };
+        let connector =
+            Connector { tls: tls.map_err(|error| error.to_string())?, plain_peers, dns: Dns::new(&self.dns_servers) };
         let mut peers: Vec<_> = peers::load(&self.data_dir).into_iter().collect();
         fastrand::shuffle(&mut peers);
         let mut attempts = JoinSet::new();

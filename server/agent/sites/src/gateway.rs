@@ -1,10 +1,10 @@
 //! Listeners for connections from other clusters. Every agent listens, and forwards the connections to the agent that
 //! has the seat.
 
-use std::{io, time::Duration};
+use std::{io, sync::LazyLock, time::Duration};
 
-use quorate_agent_config::{NetworkConfig, PeerMode};
-use quorate_agent_host::problems::Subject;
+use quorate_agent_config::NetworkConfig;
+use quorate_agent_host::{logging::Throttle, problems::Subject, warn_if};
 use quorate_agent_transport::{TunnelCall, local_user};
 use quorate_core::types::Network;
 use tokio::{
@@ -56,9 +56,13 @@ async fn forward(above: &ClusterAbove, network: &Network, mut tcp: TcpStream) ->
     tcp.set_nodelay(true)?;
     // The seat sees only this agent's user.
     let tls = &above.0.config.tls;
-    if tls.peer.is_none() || tls.peer_mode != PeerMode::Require {
-        local_user::check_peer(tcp.peer_addr()?, tcp.local_addr()?)
-            .map_err(|fault| fault.map_or_else(|| io::ErrorKind::NotConnected.into(), io::Error::other))?;
+    if tls.accepts_plain_peers()
+        && let Err(fault) = local_user::check_peer(tls.plain_peers, tcp.peer_addr()?, tcp.local_addr()?)
+    {
+        static THROTTLE: LazyLock<Throttle> = LazyLock::new(Throttle::default);
+        let (remote, fault) = (tcp.peer_addr()?.ip().to_string(), fault.ok_or(io::ErrorKind::NotConnected)?);
+        warn_if!(THROTTLE.should_log_each(&remote, fault.kind()), remote, "a site is refused: {fault}");
+        return Ok(());
     }
     if above.seat().is_some() {
         return forward_to_seat(above, network, tcp).await;

@@ -117,7 +117,8 @@ pub(super) async fn run(
     let (listeners, addresses) = listen(config).await.map_err(to_text)?;
     let metrics = below.metrics.above(VERSION, &config.cluster, config.node_name.as_str());
     let (ended, stopping) = (cancel.child_token(), CancellationToken::new());
-    let connector = Connector { tls, dns: Dns::new(&config.discovery.dns_servers) };
+    let connector =
+        Connector { tls, plain_peers: config.tls.plain_peers, dns: Dns::new(&config.discovery.dns_servers) };
     let inputs = LevelInputs {
         config,
         node,

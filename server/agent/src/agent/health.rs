@@ -15,6 +15,7 @@ use quorate_agent_runtime::{
     metrics::Metrics,
     sampling::SAMPLE_INTERVAL,
 };
+use quorate_agent_tls::ApiTls;
 use quorate_agent_transport::Traffic;
 use quorate_core::{StaleReason, types::DiskFault};
 use tokio::time::{Instant, MissedTickBehavior, interval};
@@ -131,7 +132,7 @@ pub(super) fn http_sources(
     last_response: LastResponse,
     metrics: Metrics,
     problems: Problems,
-    allowed: AllowedHosts,
+    (allowed, tls): (AllowedHosts, Option<ApiTls>),
     (page, discovery): (Option<ApiService>, Option<Arc<api::Context>>),
 ) -> http::Sources {
     let live = move || {
@@ -140,5 +141,13 @@ pub(super) fn http_sources(
     };
     let ready = move || api::readiness(&handle, &problems);
     let (live, ready) = (Arc::new(live), Arc::new(ready));
-    http::Sources { allowed_hosts: allowed, metrics: Arc::new(move || metrics.encode()), live, ready, page, discovery }
+    http::Sources {
+        allowed_hosts: allowed,
+        tls,
+        metrics: Arc::new(move || metrics.encode()),
+        live,
+        ready,
+        page,
+        discovery,
+    }
 }

@@ -12,7 +12,7 @@ use toml::Value;
 use crate::{
     cli::JoinArgs,
     error::AgentError,
-    init::{self, API_PORT, OWN_AUTHORITY_SECTIONS, PEER_PORT},
+    init::{self, API_PORT, PEER_PORT},
 };
 
 /// A configuration that fits the invitation.
@@ -68,16 +68,14 @@ fn render_file(args: &JoinArgs, invitation: &Invitation, local_ip: IpAddr) -> St
     let listen = args.peer_listen.unwrap_or(SocketAddr::new(local_ip, PEER_PORT));
     let api = if args.open_api { listen.ip() } else { Ipv4Addr::LOCALHOST.into() };
     let clients = init::client_sections((api, API_PORT).into());
-    let folder = args.data_dir.as_ref().map(|dir| absolute(dir).unwrap_or_else(|_| dir.clone()));
-    let folder = folder.map(|dir| format!("data_dir = {}\n", Value::from(dir.display().to_string())));
+    let (folder, tls) = (init::data_dir_line(args.data_dir.as_deref()), init::tls_sections(None));
     format!(
         "# Configuration of quorated. All keys: quorated config show {}\n\
-         cluster = {cluster}\nnode_name = {node}\n{}\n{clients}\
+         cluster = {cluster}\nnode_name = {node}\n{folder}\n{clients}\
          # The other agents reach this one here.\n\
          [[network]]\nname = {network}\nlisten = \"{listen}\"\n\n\
          # Where this agent looks for the others.\n\
-         [discovery]\nseeds = {seeds}\n{dns}{OWN_AUTHORITY_SECTIONS}",
+         [discovery]\nseeds = {seeds}\n{dns}{tls}",
         args.file.display(),
-        folder.unwrap_or_default(),
     )
 }

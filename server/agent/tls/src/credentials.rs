@@ -17,7 +17,7 @@ use rustls::{
 };
 use tokio::sync::watch;
 
-use super::{file, trust, x509};
+use super::{file, registry, secret::ClusterSecret, trust, x509};
 use crate::SetupError;
 
 /// The file in the data folder.
@@ -30,6 +30,9 @@ pub struct Credentials {
     state: Arc<Mutex<State>>,
     /// The evicted nodes. The core persists this set.
     evicted: watch::Sender<Arc<BTreeSet<String>>>,
+    secret: Option<ClusterSecret>,
+    /// Whether the copy of the registry says that the secret has ended.
+    is_secret_ended: watch::Sender<bool>,
 }
 
 struct State {
@@ -37,6 +40,8 @@ struct State {
     /// The key and the hash with which `quorated join` can repeat its request.
     joining: (Vec<u8>, Vec<u8>),
     certified: Option<Arc<CertifiedKey>>,
+    /// The proof that this node has the secret.
+    voucher: Option<Arc<CertifiedKey>>,
     /// The certificate of the API, and its hosts.
     api: (Option<Arc<CertifiedKey>>, Vec<String>),
     registry: Arc<Registry>,
@@ -48,7 +53,7 @@ impl Credentials {
     ///
     /// # Errors
     /// [`StoreError`] when the file cannot be used.
-    pub fn load(folder: &Path) -> Result<Self, StoreError> {
+    pub fn load(folder: &Path, secret: Option<ClusterSecret>) -> Result<Self, StoreError> {
         let stored = file::read(folder, FILE).map_err(|error| match error {
             StoreError::Damaged { path, detail } => {
                 let detail = format!("{detail}; remove the file, and run `quorated join` with a new invitation");
@@ -61,14 +66,52 @@ impl Credentials {
         let api = (certified_key(&key, api_chain).ok(), api_hosts);
         let joining = (joining_key, joining_secret_hash);
         let (certified, registry) = (certified_key(&key, chain).ok(), Arc::new(registry.unwrap_or_default()));
-        let state = Arc::new(Mutex::new(State { key, joining, certified, api, registry, is_dirty: false }));
-        Ok(Self { folder: folder.into(), state, evicted: watch::Sender::default() })
+        let state =
+            Arc::new(Mutex::new(State { key, joining, certified, voucher: None, api, registry, is_dirty: false }));
+        Ok(Self {
+            folder: folder.into(),
+            state,
+            evicted: watch::Sender::default(),
+            secret,
+            is_secret_ended: <_>::default(),
+        })
     }
 
     /// Returns the certificate with its key; none before the node is admitted.
     #[must_use]
     pub fn certified(&self) -> Option<Arc<CertifiedKey>> {
         lock(&self.state).certified.clone()
+    }
+
+    /// Returns what this node shows its peers: its certificate and its voucher, as far as it has them.
+    pub(super) fn shown(&self) -> Option<Arc<CertifiedKey>> {
+        let State { certified, voucher, .. } = &*lock(&self.state);
+        match (certified, voucher) {
+            (Some(certified), Some(voucher)) => {
+                Some(Arc::new(CertifiedKey::new([&certified.cert[..], &voucher.cert].concat(), certified.key.clone())))
+            }
+            _ => certified.clone().or(voucher.clone()),
+        }
+    }
+
+    /// Returns the id of the cluster's secret, if this node has one.
+    #[must_use]
+    pub fn secret_id(&self) -> Option<Vec<u8>> {
+        self.secret.as_ref().map(ClusterSecret::id)
+    }
+
+    /// Waits until a peer that the secret has admitted must go: the secret has ended, and the peer's key is not recorded.
+    pub async fn until_refused(&self, certificate: &CertificateDer<'_>) {
+        let is_voucher = |claims: &x509::Claims| {
+            self.secret.as_ref().is_some_and(|secret| secret.vouches_for(claims, std::iter::once(certificate)))
+        };
+        if x509::Claims::parse(certificate).as_ref().is_some_and(is_voucher) {
+            drop(self.is_secret_ended.subscribe().wait_for(|is_ended| *is_ended).await);
+            if self.check(certificate, &[]).is_err() {
+                return;
+            }
+        }
+        std::future::pending().await
     }
 
     /// Returns the certificate of the API with its key, if there is one.
@@ -98,7 +141,12 @@ impl Credentials {
         certificate: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
     ) -> Result<(), rustls::Error> {
-        trust::verify_with_registry(&self.registry(), &self.evicted(), certificate, intermediates)
+        let (registry, evicted) = (self.registry(), self.evicted());
+        trust::verify_with_registry(&registry, &evicted, certificate, intermediates).or_else(|refusal| {
+            let own = self.secret.as_ref().map(|secret| (secret, self.certified().is_some()));
+            own.and_then(|own| trust::verify_with_secret(own, &registry, &evicted, certificate, intermediates))
+                .unwrap_or(Err(refusal))
+        })
     }
 
     /// Sets all evictions that the node knows. They apply at once, even without quorum (A11).
@@ -139,12 +187,14 @@ impl Credentials {
         x509::signing_request(&key)
     }
 
-    /// Makes a key unless there is one. The key is durable before any node learns of it. Blocks.
-    pub fn ensure_key(&self) -> Result<(), SetupError> {
+    /// Makes a key unless there is one, and the voucher of the node with this name. The key is durable before any node learns of it. Blocks.
+    pub fn ensure_key(&self, node: &str) -> Result<(), SetupError> {
         let mut state = lock(&self.state);
         if state.key.is_empty() {
             (state.key, state.is_dirty) = (x509::new_key()?, true);
         }
+        let voucher = self.secret.as_ref().map(|secret| secret.voucher(node, &state.key)).transpose()?;
+        state.voucher = voucher.and_then(|voucher| certified_key(&state.key, vec![voucher]).ok());
         drop(state);
         Ok(self.save()?)
     }
@@ -153,7 +203,9 @@ impl Credentials {
     pub fn update_registry(&self, registry: Arc<Registry>) {
         let mut state = lock(&self.state);
         if registry.revision > state.registry.revision {
+            let is_ended = self.secret_id().is_some_and(|id| registry::is_secret_ended(&registry, &id, |_| false));
             (state.registry, state.is_dirty) = (registry, true);
+            self.is_secret_ended.send_replace(is_ended);
         }
     }
 

@@ -17,6 +17,7 @@ pub mod issued;
 mod known;
 mod peer;
 pub mod registry;
+pub mod secret;
 #[cfg(test)]
 mod tests;
 pub mod trust;

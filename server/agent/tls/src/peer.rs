@@ -7,7 +7,10 @@ use quorate_core::types::NodeName;
 use quorate_tls::{FileError, Pair, Renewed};
 use rustls::{ClientConfig, ServerConfig};
 
-use super::{ChainExpiry, KnownCertificates, PeerConfigs, issued, load_peer_configs};
+use super::{
+    ChainExpiry, KnownCertificates, PeerConfigs, issued, load_peer_configs,
+    secret::{self, ClusterSecret},
+};
 use crate::{Credentials, SetupError};
 
 /// TLS between nodes, for both ends.
@@ -36,7 +39,10 @@ impl PeerTls {
     ) -> Result<Option<Self>, SetupError> {
         let source = match &config.peer {
             Some(files) => Self::load(files, node, known)?.source,
-            None if config.own_authority => Source::ClusterCa(Credentials::load(folder)?),
+            None if config.own_authority => {
+                let secret = config.secret_file.as_deref().map(secret::read_file).transpose()?;
+                Source::ClusterCa(Credentials::load(folder, secret.as_deref().map(ClusterSecret::new))?)
+            }
             None => return Ok(None),
         };
         Ok(Some(Self { source, mode: config.peer_mode }))
@@ -69,24 +75,24 @@ impl PeerTls {
         }
     }
 
-    /// Returns the configuration for the next accepted connection, or `None` while the node has no certificate.
+    /// Returns the configuration for the next accepted connection, or `None` while the node has neither a certificate nor a voucher.
     #[must_use]
     pub fn server_config(&self) -> Option<Arc<ServerConfig>> {
         Some(match self.source.clone() {
             Source::Files(files) => files.current().server,
             Source::ClusterCa(credentials) => {
-                issued::peer_server(credentials.certified()?, move |leaf, chain| credentials.check(leaf, chain))
+                issued::peer_server(credentials.shown()?, move |leaf, chain| credentials.check(leaf, chain))
             }
         })
     }
 
-    /// Returns the configuration for the next dialled connection, or `None` while the node has no certificate.
+    /// Returns the configuration for the next dialled connection, or `None` while the node has neither a certificate nor a voucher.
     #[must_use]
     pub fn client_config(&self) -> Option<Arc<ClientConfig>> {
         Some(match self.source.clone() {
             Source::Files(files) => files.current().client,
             Source::ClusterCa(credentials) => {
-                issued::peer_client(Some(credentials.certified()?), move |leaf, chain| credentials.check(leaf, chain))
+                issued::peer_client(Some(credentials.shown()?), move |leaf, chain| credentials.check(leaf, chain))
             }
         })
     }

@@ -2,7 +2,8 @@
 //! clock and no file. `quorate-agent-runtime` applies its changes from the log.
 
 use quorate_proto::store::v1::{
-    AdmissionRefusal as Refusal, NewAuthority, OpenInvitation, RecordedKey, Registry, registry_change::Kind,
+    AdmissionRefusal as Refusal, KnownSecret, NewAuthority, OpenInvitation, RecordedKey, Registry,
+    registry_change::Kind,
 };
 
 /// Maximum number of keys and invitations together (L1).
@@ -35,6 +36,11 @@ pub fn check_certifiable(registry: &Registry, node: &str, fingerprint: &[u8], is
         return Err(Refusal::Evicted);
     }
     if has_key(registry, node, fingerprint) { Ok(()) } else { Err(Refusal::UnknownKey) }
+}
+
+/// Whether an eviction has ended the secret with this id. One counts from the moment it is known (A11).
+pub fn is_secret_ended(registry: &Registry, id: &[u8], is_evicted: impl Fn(&str) -> bool) -> bool {
+    registry.secrets.iter().any(|known| known.ended && known.id == id) || mentions(registry, is_evicted)
 }
 
 /// Returns the expiry time of an invitation, in milliseconds of Unix time.
@@ -89,6 +95,14 @@ pub fn check(registry: &Registry, change: &Kind, is_evicted: impl Fn(&str) -> bo
         }
         Kind::Rotate(new) => check_not_evicted(&new.holder).map(|()| new.generation == registry.generation + 1),
         Kind::Share(node) => check_not_evicted(node).map(|()| !registry.holders.contains(node)),
+        Kind::Secret(id) if registry.secrets.iter().any(|known| known.id == *id) => Ok(false),
+        Kind::Secret(_) => {
+            if registry.secrets.len() < MAX_ENTRIES {
+                Ok(true)
+            } else {
+                Err(Refusal::Full)
+            }
+        }
     }
 }
 
@@ -100,7 +114,7 @@ pub fn apply(registry: &mut Registry, change: Kind, is_evicted: impl Fn(&str) ->
     if !check(registry, &change, is_evicted)? {
         return Ok(false);
     }
-    registry.revision += 1;
+    registry.revision += u64::from(!matches!(change, Kind::Secret(_)));
     match change {
         Kind::Invite(new) => {
             registry.invitations.retain(|open| open.node != new.node && is_valid(open, new.unix_millis));
@@ -125,6 +139,7 @@ pub fn apply(registry: &mut Registry, change: Kind, is_evicted: impl Fn(&str) ->
             registry.invitations.clear();
         }
         Kind::Share(node) => registry.holders.push(node),
+        Kind::Secret(id) => registry.secrets.push(KnownSecret { id, ended: false }),
     }
     Ok(true)
 }
@@ -135,10 +150,17 @@ pub fn mentions(registry: &Registry, is_selected: impl Fn(&str) -> bool) -> bool
     keys.chain(invited.map(|open| &open.node)).chain(&registry.holders).any(|node| is_selected(node))
 }
 
-/// Revokes the keys and invitations of evicted nodes (A11).
-pub fn revoke(registry: &mut Registry, is_evicted: impl Fn(&str) -> bool) {
-    registry.revision += 1;
-    remove(registry, is_evicted);
+/// Records the nodes that are evicted now, in the order of their names, and revokes their keys and invitations. A further
+/// eviction also ends the secrets, since that machine may have any of them (A11).
+pub fn revoke(registry: &mut Registry, evicted: Vec<String>) {
+    let is_evicted = |node: &str| evicted.binary_search_by(|name| name.as_str().cmp(node)).is_ok();
+    let is_further = evicted.iter().any(|name| registry.evicted.binary_search(name).is_err());
+    if mentions(registry, is_evicted) || is_further && registry.secrets.iter().any(|known| !known.ended) {
+        registry.revision += 1;
+        registry.secrets.iter_mut().for_each(|known| known.ended = true);
+        remove(registry, is_evicted);
+    }
+    registry.evicted = evicted;
 }
 
 /// Skips revisions when a cluster continues from a copy that may lack the last changes.

@@ -7,6 +7,7 @@ use rustls::{CertificateError, Error, pki_types::CertificateDer};
 
 use super::{
     registry,
+    secret::ClusterSecret,
     x509::{self, Claims, sha256},
 };
 
@@ -31,6 +32,22 @@ pub fn verify_with_registry(
     }
     // The certificate is newer than this copy, and the CA signs only recorded keys.
     signed_by(trusted_authority(registry, evicted).ok_or(CertificateError::UnknownIssuer)?)
+}
+
+/// Checks a peer that the registry does not accept, by its voucher. A node with a certificate (`is_certified`) knows the CA, so it
+/// accepts the voucher only of a peer that has none. Returns none without such a voucher.
+pub fn verify_with_secret(
+    (secret, is_certified): (&ClusterSecret, bool),
+    registry: &Registry,
+    evicted: &BTreeSet<String>,
+    certificate: &CertificateDer<'_>,
+    intermediates: &[CertificateDer<'_>],
+) -> Option<Result<(), Error>> {
+    let claims = Claims::parse(certificate)?;
+    let chain = std::iter::once(certificate).chain(intermediates.iter().filter(|_| !is_certified));
+    let is_revoked = evicted.contains(&claims.node)
+        || registry::is_secret_ended(registry, &secret.id(), |node| evicted.contains(node));
+    secret.vouches_for(&claims, chain).then(|| if is_revoked { Err(CertificateError::Revoked.into()) } else { Ok(()) })
 }
 
 /// Returns the certificate of the current CA, unless a node that had its key is evicted or revoked (A11).

@@ -97,6 +97,7 @@ pub struct Claims {
     pub fingerprint: Vec<u8>,
     /// The registry revision at which the certificate was issued; 0 if absent.
     pub revision: u64,
+    pub(super) serial: Vec<u8>,
     /// Start of the validity period, in seconds of Unix time.
     pub(super) not_before: u64,
     /// End of the validity period, in seconds of Unix time.
@@ -113,6 +114,7 @@ impl Claims {
             node,
             fingerprint: sha256(parsed.public_key().raw),
             revision: revision.map_or(0, u64::from_be_bytes),
+            serial: parsed.raw_serial().to_vec(),
             not_before: parsed.validity().not_before.timestamp().try_into().ok()?,
             not_after: parsed.validity().not_after.timestamp().try_into().ok()?,
         })
@@ -178,6 +180,14 @@ pub fn issue_for_node(
     params.serial_number = Some(SerialNumber::from(serial));
     let usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     sign(params, usages, (now, now + LIFETIME_SECS), key, authority_key)
+}
+
+/// Returns a certificate that a node signs itself. `serial` gets the SHA-256 of the public key.
+pub(super) fn self_signed(key: &[u8], node: &str, serial: impl FnOnce(&[u8]) -> Vec<u8>) -> Result<Vec<u8>, Error> {
+    let (key, mut params) = (KeyPair::try_from(key)?, params_with_name(node));
+    params.subject_alt_names = vec![SanType::DnsName(node.try_into()?)];
+    params.serial_number = Some(serial(&sha256(&key.subject_public_key_info())).into());
+    Ok(params.self_signed(&key)?.der().to_vec())
 }
 
 /// Returns the certificate of an agent's API. It has at least two DNS names, so no node accepts it as a peer's.

@@ -54,7 +54,7 @@ pub async fn request_admission(
     let cancel = CancellationToken::new();
     let _close = cancel.clone().drop_guard();
     let call = async {
-        let mut dialled = connect_once(dns, Target::new(address, &cancel), Some(tls)).await?;
+        let mut dialled = connect_once(dns, Target::new(address, &cancel), tls).await?;
         let response = dialled.client.admit(AdmitRequest { request }).await;
         let answer =
             response.ok().and_then(|response| AdmissionAnswer::decode(response.get_ref().answer.as_slice()).ok());

@@ -4,6 +4,7 @@ use std::{future::pending, pin::pin, sync::Arc, time::Duration};
 
 use futures_util::{Stream, StreamExt, future::ready};
 use quorate_agent_host::warn_if;
+use quorate_agent_tls::PeerTls;
 use quorate_agent_wire as wire;
 use quorate_core::{
     types::{ConnId, Loss},
@@ -11,6 +12,7 @@ use quorate_core::{
 };
 use quorate_proto::peer::v1 as pb;
 use quorate_tls::Fault;
+use rustls::pki_types::CertificateDer;
 use tokio::time::timeout;
 use tonic::{Code, Status};
 
@@ -30,6 +32,8 @@ pub(super) struct RemoteEnd {
     pub(super) address: String,
     /// The names in its certificate; none in plain text.
     pub(super) names: Option<Arc<[String]>>,
+    /// Its certificate.
+    pub(super) certificate: Option<Arc<CertificateDer<'static>>>,
     /// Ends the probation of an accepted connection.
     pub(super) admission: Option<AdmissionFlag>,
 }
@@ -55,7 +59,7 @@ enum ReadEnd {
     ClosedRemotely,
     /// A frame cannot be read, at this end or at the other one.
     Unreadable(String),
-    /// The other end is not the node that its certificate is for.
+    /// The other end is not the node that its certificate is for, or is trusted no longer.
     Untrusted(Fault),
     /// The driver has stopped.
     DriverStopped,
@@ -120,11 +124,13 @@ impl Shared {
         remote: &RemoteEnd,
     ) -> ReadEnd {
         let (mut closing, mut cut) = (pin!(control.closing.cancelled()), pin!(control.cancel.cancelled()));
+        let mut refused = pin!(self.until_refused(remote));
         loop {
             let next = tokio::select! {
                 biased;
                 () = &mut closing => return ReadEnd::ClosedLocally,
                 () = &mut cut => return ReadEnd::ClosedRemotely,
+                () = &mut refused => return ReadEnd::Untrusted(Fault::Revoked),
                 next = inbound.next() => next,
             };
             let frames = match next {
@@ -148,6 +154,14 @@ impl Shared {
                     return ReadEnd::DriverStopped;
                 }
             }
+        }
+    }
+
+    /// Waits until the secret that has admitted the other end no longer does so.
+    async fn until_refused(&self, remote: &RemoteEnd) {
+        match self.connector.tls.as_ref().and_then(PeerTls::credentials).zip(remote.certificate.as_ref()) {
+            Some((credentials, certificate)) => credentials.until_refused(certificate).await,
+            None => pending().await,
         }
     }
 

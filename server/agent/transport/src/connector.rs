@@ -8,12 +8,15 @@ use std::{
 
 use hyper::Uri;
 use hyper_util::rt::TokioIo;
-use quorate_agent_config::PeerMode;
+use quorate_agent_config::{PeerMode, PlainPeers};
 use quorate_agent_host::dns::Dns;
 use quorate_agent_tls::PeerTls;
 use quorate_proto::peer::v1::peer_service_client::PeerServiceClient;
 use quorate_tls::{Fault, Faults, Stream};
-use rustls::{ClientConfig, pki_types::ServerName};
+use rustls::{
+    ClientConfig,
+    pki_types::{CertificateDer, ServerName},
+};
 use tokio::sync::oneshot;
 use tokio_rustls::TlsConnector;
 use tokio_util::{io::InspectReader, sync::CancellationToken};
@@ -34,6 +37,8 @@ const SETTINGS_FRAME: u8 = 4;
 pub struct Connector {
     /// TLS between agents; none for plain text.
     pub tls: Option<PeerTls>,
+    /// Who is a peer in plain text.
+    pub plain_peers: PlainPeers,
     /// Looks up host names.
     pub dns: Dns,
 }
@@ -43,6 +48,8 @@ pub(super) struct PeerConnection {
     pub(super) client: PeerServiceClient<Sender>,
     /// The names in the certificate of the other end; none in plain text.
     pub(super) names: Option<Vec<String>>,
+    /// The certificate of the other end.
+    pub(super) certificate: Option<Arc<CertificateDer<'static>>>,
     /// The address of this end.
     pub(super) local_ip: IpAddr,
 }
@@ -84,35 +91,44 @@ impl Connector {
     /// Connects to an agent. Unless TLS is required, a second attempt follows when the other end speaks only the other
     /// protocol. A refused certificate never leads to plain text.
     pub(super) async fn connect(&self, target: Target<'_>) -> Result<PeerConnection, CallError> {
+        let connect = |tls| connect_checked(&self.dns, target, tls, self.plain_peers);
         let (preferred, other) = match self.tls.as_ref().map(|tls| (tls.mode(), tls.client_config())) {
             Some((PeerMode::Require, None)) => return Err(CallError::Untrusted(Fault::NotAdmitted)),
-            None | Some((_, None)) => return connect_once(&self.dns, target, None).await,
-            Some((PeerMode::Require, config)) => return connect_once(&self.dns, target, config).await,
+            None | Some((_, None)) => return connect(None).await,
+            Some((PeerMode::Require, config)) => return connect(config).await,
             Some((PeerMode::Prefer, config)) => (config, None),
             Some((PeerMode::Allow, config)) => (None, config),
         };
-        match connect_once(&self.dns, target, preferred).await {
-            Err(CallError::Untrusted(Fault::PlainText | Fault::SpeaksTls)) => {
-                connect_once(&self.dns, target, other).await
-            }
+        match connect(preferred).await {
+            Err(CallError::Untrusted(Fault::PlainText | Fault::SpeaksTls)) => connect(other).await,
             connection => connection,
         }
     }
 }
 
-/// Connects to an agent with this configuration of TLS, or in plain text. Returns when the agent has begun to speak HTTP/2, or has
-/// said that it cannot.
+/// Connects to an agent with this configuration of TLS.
 pub(super) async fn connect_once(
     dns: &Dns,
     target: Target<'_>,
+    tls: Arc<ClientConfig>,
+) -> Result<PeerConnection, CallError> {
+    connect_checked(dns, target, Some(tls), PlainPeers::OwnUser).await
+}
+
+/// Connects to an agent with this configuration of TLS, or in plain text. Returns when the agent has begun to speak HTTP/2, or has
+/// said that it cannot.
+async fn connect_checked(
+    dns: &Dns,
+    target: Target<'_>,
     tls: Option<Arc<ClientConfig>>,
+    plain_peers: PlainPeers,
 ) -> Result<PeerConnection, CallError> {
     let (faults, cancel) = (Faults::default(), target.cancel.child_token());
     let cancel_guard = cancel.clone().drop_guard();
     let scheme = if tls.is_some() { "https" } else { "http" };
     let is_plain = tls.is_none();
     let (stream, local) = open(dns, target.address, tls, cancel, faults.clone()).await?;
-    let names = stream.peer_names();
+    let (names, certificate) = (stream.peer_names(), stream.peer_certificate().cloned().map(Arc::new));
     // Without the scope of an IPv6 address, which a URI cannot have.
     let remote = SocketAddr::new(stream.get_ref().remote().ip(), stream.get_ref().remote().port());
     let origin = Uri::try_from(format!("{scheme}://{remote}")).map_err(io::Error::other)?;
@@ -133,11 +149,16 @@ pub(super) async fn connect_once(
         }
     };
     if is_plain {
-        local_user::check_peer(remote, local)
+        local_user::check_peer(plain_peers, remote, local)
             .map_err(|fault| fault.map_or(CallError::NoResponse, CallError::Untrusted))?;
     }
     cancel_guard.disarm();
-    Ok(PeerConnection { client: client.max_decoding_message_size(MAX_MESSAGE_BYTES), names, local_ip: local.ip() })
+    Ok(PeerConnection {
+        client: client.max_decoding_message_size(MAX_MESSAGE_BYTES),
+        names,
+        certificate,
+        local_ip: local.ip(),
+    })
 }
 
 /// Opens a connection up to the end of the TLS handshake. Also returns the address of this end.

@@ -73,7 +73,7 @@ async fn open(
     outbound: Batches,
 ) -> Result<(Batches, RemoteEnd), CallError> {
     let target = Target::new(address.as_str(), &control.cancel);
-    let PeerConnection { mut client, names, .. } = shared.connector.connect(target).await?;
+    let PeerConnection { mut client, names, certificate, .. } = shared.connector.connect(target).await?;
     let requests = outbound.map(|batch| match batch {
         Ok(frames) => ChannelRequest { frames, error: String::new() },
         Err(error) => ChannelRequest { frames: Vec::new(), error },
@@ -82,5 +82,5 @@ async fn open(
     // The first frame does not wait for the headers of the response.
     let responses = async move { client.channel(requests).await.map(tonic::Response::into_inner) };
     let inbound = batches(responses.try_flatten_stream().map_ok(|response| response.frames));
-    Ok((inbound, RemoteEnd { address: address.to_string(), names: names.map(Arc::from), admission: None }))
+    Ok((inbound, RemoteEnd { address: address.to_string(), names: names.map(Arc::from), certificate, admission: None }))
 }

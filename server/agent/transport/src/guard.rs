@@ -6,8 +6,7 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use quorate_agent_config::PeerMode;
-use quorate_agent_tls::PeerTls;
+use quorate_agent_config::{PeerMode, PlainPeers};
 use quorate_tls::{Fault, Faults, SPEAKS_TLS, Stream};
 use rustls::ServerConfig;
 use tokio::{
@@ -18,6 +17,7 @@ use tokio_rustls::TlsAcceptor;
 
 use super::{
     connection::Connection,
+    connector::Connector,
     local_user,
     refusals::Refusals,
     socket::{LocalAddr, Socket, SocketInfo},
@@ -50,8 +50,8 @@ type ConfigFn = dyn Fn() -> Option<Arc<ServerConfig>> + Send + Sync;
 pub struct ProtocolGuard {
     tls: Option<Arc<ConfigFn>>,
     accepts_plain: Arc<dyn Fn(&SocketInfo) -> bool + Send + Sync>,
-    /// Whether only this agent's own user may speak plain text on this machine.
-    is_for_peers: bool,
+    /// Who may speak plain text. The access rules decide about clients.
+    plain_peers: PlainPeers,
     refusals: Refusals,
 }
 
@@ -59,7 +59,7 @@ impl ProtocolGuard {
     /// Creates a guard that accepts only plain text.
     #[must_use]
     pub fn plain(refusals: Refusals) -> Self {
-        Self { tls: None, accepts_plain: Arc::new(|_| true), is_for_peers: false, refusals }
+        Self { tls: None, accepts_plain: Arc::new(|_| true), plain_peers: PlainPeers::Anybody, refusals }
     }
 
     /// Creates a guard for TLS, with the configuration that `config` returns for each connection. Plain text is
@@ -71,16 +71,16 @@ impl ProtocolGuard {
         refusals: Refusals,
     ) -> Self {
         let accepts_plain = Arc::new(move |socket: &SocketInfo| socket.is_local() && accepts_local());
-        Self { tls: Some(Arc::new(config)), accepts_plain, is_for_peers: false, refusals }
+        Self { tls: Some(Arc::new(config)), accepts_plain, plain_peers: PlainPeers::Anybody, refusals }
     }
 
     /// Creates the guard for peers: TLS once the node has a certificate, and plain text unless TLS is required.
-    pub(super) fn peers(tls: Option<PeerTls>, refusals: Refusals) -> Self {
+    pub(super) fn peers(Connector { tls, plain_peers, .. }: Connector, refusals: Refusals) -> Self {
         let accepts_plain = tls.as_ref().is_none_or(|tls| tls.mode() != PeerMode::Require);
         Self {
             tls: tls.map(|tls| Arc::new(move || tls.server_config()) as Arc<ConfigFn>),
             accepts_plain: Arc::new(move |_| accepts_plain),
-            is_for_peers: true,
+            plain_peers,
             refusals,
         }
     }
@@ -103,10 +103,8 @@ impl ProtocolGuard {
                 refuse(socket, if head.starts_with(HTTP2_PREFIX) { SPEAKS_TLS } else { HTTP1_SPEAKS_TLS }).await;
                 Err(Some(Fault::PlainText))
             }
-            None if self.is_for_peers => {
-                local_user::check_peer(remote, local).map(|()| Stream::plain(socket, Faults::default()))
-            }
-            None => Ok(Stream::plain(socket, Faults::default())),
+            None => local_user::check_peer(self.plain_peers, remote, local)
+                .map(|()| Stream::plain(socket, Faults::default())),
             Some(config) => accept_tls(config, socket).await,
         };
         match result {

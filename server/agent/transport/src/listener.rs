@@ -30,7 +30,7 @@ const NOT_THE_API: &str = "this port is for other agents, not for API clients";
 
 /// Serves one listener until `shared.stop` is cancelled.
 pub(super) async fn serve(shared: Arc<Shared>, network: Network, listener: TcpListener, limits: ConnectionLimits) {
-    let guard = ProtocolGuard::peers(shared.connector.tls.clone(), shared.refusals.clone());
+    let guard = ProtocolGuard::peers(shared.connector.clone(), shared.refusals.clone());
     let mut connections = pin!(incoming(listener, limits, guard, shared.cancel.clone()));
     loop {
         tokio::select! {

@@ -9,6 +9,7 @@ use std::{
 };
 
 use procfs::net::{TcpNetEntry, TcpState, tcp, tcp6};
+use quorate_agent_config::PlainPeers;
 use quorate_tls::Fault;
 use rustix::process::geteuid;
 use socket2::{Domain, Protocol, Socket, Type};
@@ -28,18 +29,22 @@ pub fn uid(client: SocketAddr, server: SocketAddr) -> Option<u32> {
 }
 
 /// Returns whether both ends of a connection are on this machine.
-pub(super) fn is_local(remote: SocketAddr, local: SocketAddr) -> bool {
+#[must_use]
+pub fn is_local(remote: SocketAddr, local: SocketAddr) -> bool {
     remote.ip().to_canonical().is_loopback() || remote.ip() == local.ip()
 }
 
-/// Checks a peer that shows no certificate. On this machine, it must run as the user of this agent (A18). Either end may
-/// have dialled, once the other one has accepted the connection.
+/// Checks a peer that shows no certificate. It must run on this machine as the user of this agent, unless anybody is allowed (A18). Either end
+/// may have dialled, once the other one has accepted the connection.
 ///
 /// # Errors
 /// The fault, or none if the peer has closed the connection.
-pub fn check_peer(remote: SocketAddr, local: SocketAddr) -> Result<(), Option<Fault>> {
-    if !is_local(remote, local) {
+pub fn check_peer(allowed: PlainPeers, remote: SocketAddr, local: SocketAddr) -> Result<(), Option<Fault>> {
+    if allowed == PlainPeers::Anybody {
         return Ok(());
+    }
+    if !is_local(remote, local) {
+        return Err(Some(Fault::OtherMachine));
     }
     match uid(remote, local).ok_or(None)? {
         uid if uid == geteuid().as_raw() => Ok(()),
@@ -101,6 +106,13 @@ mod tests {
     use std::net::{TcpListener, TcpStream};
 
     use super::*;
+
+    #[test]
+    fn a18_plain_peer_on_another_machine_is_refused_unless_anybody_is_allowed() {
+        let check =
+            |allowed| check_peer(allowed, "192.0.2.2:7501".parse().unwrap(), "192.0.2.1:40000".parse().unwrap());
+        assert_eq!([PlainPeers::OwnUser, PlainPeers::Anybody].map(check), [Err(Some(Fault::OtherMachine)), Ok(())]);
+    }
 
     #[test]
     fn only_an_open_connection_has_a_user() {

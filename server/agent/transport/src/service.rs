@@ -45,8 +45,12 @@ impl PeerServer {
         let (shared, network, info) = (Arc::clone(&self.shared), self.network.clone(), self.info.clone());
         let (queue, last, outbound) = SendQueue::new(Arc::clone(&shared.traffic));
         let control = CloseSignals { closing: CancellationToken::new(), cancel: info.cancel };
-        let remote_end =
-            RemoteEnd { address: info.remote.ip().to_string(), names: info.names, admission: Some(info.admission) };
+        let remote_end = RemoteEnd {
+            address: info.remote.ip().to_string(),
+            names: info.names,
+            certificate: info.certificate,
+            admission: Some(info.admission),
+        };
         let channel = ChannelHandle { queue, control: control.clone() };
         // Numbers of accepted connections are odd.
         let conn = ConnId(shared.next_accepted_id.fetch_add(2, Ordering::Relaxed));

@@ -65,7 +65,7 @@ pub async fn check_trust<F: Future<Output = Vec<(NodeName, Address)>>>(
 pub async fn handshake(dns: &Dns, address: &str, tls: Arc<ClientConfig>) -> Option<Result<(), Fault>> {
     let cancel = CancellationToken::new();
     let _close = cancel.clone().drop_guard();
-    match timeout(HANDSHAKE_TIMEOUT, connect_once(dns, Target::new(address, &cancel), Some(tls))).await.ok()? {
+    match timeout(HANDSHAKE_TIMEOUT, connect_once(dns, Target::new(address, &cancel), tls)).await.ok()? {
         Err(CallError::Untrusted(fault @ (Fault::UnknownIssuer | Fault::Refused(_)))) => Some(Err(fault)),
         Ok(_) | Err(CallError::Untrusted(_)) => Some(Ok(())),
         Err(_) => None,

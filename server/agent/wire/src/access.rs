@@ -5,7 +5,8 @@ use std::time::Duration;
 use prost::Message;
 use quorate_core::{
     access::{
-        AccessKey, AccessMode, AccessRules, AccessState, Account, AccountLimits, Author, PathAccess, Space, Trial,
+        AccessKey, AccessMode, AccessRules, AccessState, Account, AccountLimits, Author, PathAccess, Space, StoredMode,
+        Trial,
     },
     database::RecordKind,
     types::{Path, WallTime},
@@ -79,22 +80,25 @@ pub fn rules_to_pb(rules: &AccessRules) -> v1::AccessRules {
     v1::AccessRules { accounts: accounts.collect(), spaces: spaces.collect() }
 }
 
-/// Reads a mode.
-///
-/// # Errors
-/// A text if the number is not a mode.
-pub fn mode(number: i32) -> Result<AccessMode, String> {
-    let all = [AccessMode::Open, AccessMode::Guarded, AccessMode::Enforced];
-    all.into_iter().find(|mode| mode_to_pb(*mode) == number).ok_or_else(|| format!("{number} is not an access mode"))
-}
-
 /// Converts a mode to its protobuf number.
 #[must_use]
 pub fn mode_to_pb(mode: AccessMode) -> i32 {
     i32::from(match mode {
         AccessMode::Open => v1::AccessMode::Open,
-        AccessMode::Guarded => v1::AccessMode::Guarded,
         AccessMode::Enforced => v1::AccessMode::Enforced,
+    })
+}
+
+fn stored_mode(number: i32) -> Result<StoredMode, String> {
+    let mut all = [StoredMode::Open, StoredMode::Guarded, StoredMode::Enforced].into_iter();
+    all.find(|mode| stored_mode_to_pb(*mode) == number).ok_or_else(|| format!("{number} is not an access mode"))
+}
+
+fn stored_mode_to_pb(mode: StoredMode) -> i32 {
+    i32::from(match mode {
+        StoredMode::Open => v1::AccessMode::Open,
+        StoredMode::Guarded => v1::AccessMode::Guarded,
+        StoredMode::Enforced => v1::AccessMode::Enforced,
     })
 }
 
@@ -105,7 +109,7 @@ pub fn mode_to_pb(mode: AccessMode) -> i32 {
 pub fn state(from: pb::Access) -> Result<AccessState, String> {
     let trial = from.trial.map(|pb::Trial { before, end_unix_millis, millis }| {
         let (end, length) = (WallTime(end_unix_millis), Duration::from_millis(millis));
-        mode(before).map(|before| Trial { previous: before, end, length })
+        stored_mode(before).map(|before| Trial { previous: before, end, length })
     });
     let key = |pb::StoredKey { id, account, hash, expire_unix_millis, lifetime_millis }| {
         let hash = hash.try_into().map_err(|_| format!("the hash of key {id} has the wrong length"))?;
@@ -114,7 +118,7 @@ pub fn state(from: pb::Access) -> Result<AccessState, String> {
     };
     Ok(AccessState {
         revision: from.revision,
-        mode: mode(from.mode)?,
+        mode: stored_mode(from.mode)?,
         trial: trial.transpose()?,
         rules: rules(v1::AccessRules::decode(from.rules.as_slice()).map_err(|error| error.to_string())?)?,
         keys: from.keys.into_iter().map(key).collect::<Result<_, String>>()?,
@@ -125,7 +129,7 @@ pub fn state(from: pb::Access) -> Result<AccessState, String> {
 #[must_use]
 pub fn state_to_pb(AccessState { revision, mode, trial, rules, keys }: &AccessState) -> pb::Access {
     let trial = trial.map(|Trial { previous: before, end, length }| pb::Trial {
-        before: mode_to_pb(before),
+        before: stored_mode_to_pb(before),
         end_unix_millis: end.0,
         millis: length.as_millis() as u64,
     });
@@ -138,7 +142,7 @@ pub fn state_to_pb(AccessState { revision, mode, trial, rules, keys }: &AccessSt
     });
     pb::Access {
         revision: *revision,
-        mode: mode_to_pb(*mode),
+        mode: stored_mode_to_pb(*mode),
         trial,
         rules: rules_to_pb(rules).encode_to_vec(),
         keys: keys.collect(),

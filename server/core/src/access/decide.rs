@@ -9,10 +9,10 @@ use siphasher::sip::SipHasher13;
 use super::{
     need::{Need, PathAccess, Right},
     path_filter::PathFilter,
-    rules::{ANONYMOUS, AccountLimits, ROOT_ACCOUNT, SERVICE_PREFIX, Space, implicit_rights, parent},
+    rules::{ANONYMOUS, AccountLimits, DEFAULT_RIGHTS, ROOT_ACCOUNT, SERVICE_PATHS, SERVICE_PREFIX, Space, parent},
     state::{AccessMode, AccessState},
 };
-use crate::types::{Secret, WallTime};
+use crate::types::{Path, Secret, WallTime};
 
 /// Bytes of a session's secret that stay random.
 const RANDOM_BYTES: usize = 12;
@@ -26,6 +26,10 @@ pub struct Credentials {
     pub address: Arc<str>,
     /// Whether the caller is root or the agent's own user, on the agent's machine.
     pub is_owner: bool,
+    /// Whether the caller is on the agent's machine.
+    pub is_local: bool,
+    /// Whether the caller's user is in the [group](super::LOCAL_GROUP) of that machine.
+    pub is_in_group: bool,
     /// Whether the caller used a Unix socket.
     pub is_unix_socket: bool,
     /// Whether the caller presented a certificate or an access key.
@@ -42,6 +46,12 @@ impl Credentials {
     pub fn is_superuser(&self) -> bool {
         self.is_owner && self.is_unix_socket
     }
+
+    /// Whether an agent in this mode refuses the caller what the rules do not allow.
+    #[must_use]
+    pub fn is_held_to_rules(&self, mode: AccessMode) -> bool {
+        self.strict || mode == AccessMode::Enforced
+    }
 }
 
 /// A caller under one revision of the rules.
@@ -51,26 +61,15 @@ pub struct Subject {
     pub account: Arc<str>,
     /// The credential that identified the caller. For an anonymous caller, its first credential, if any.
     pub credential: Arc<str>,
-    /// See [`Credentials::is_superuser`].
+    /// Whether the caller may do everything: the owner of the agent, on its socket or without an account.
     pub superuser: bool,
+    /// Whether the caller is on the agent's machine.
+    pub is_local: bool,
+    /// Whether the caller has no account, and has the rights of the [group](super::LOCAL_GROUP).
+    pub is_in_group: bool,
     /// Whether only the user of a TCP connection identified the caller. The clients of a local proxy appear as the
     /// proxy's user, so this is not enough for `root`.
     pub weak: bool,
-}
-
-impl Subject {
-    /// Returns the mode that holds for this caller. In `guarded`, the rules decide about a caller with an account (A15), except for
-    /// the owner of the agent who is known only by its user or its service.
-    #[must_use]
-    pub fn mode(&self, mode: AccessMode, credentials: &Credentials) -> AccessMode {
-        let is_local = ["os:", SERVICE_PREFIX].iter().any(|kind| self.credential.starts_with(kind));
-        let is_owner = credentials.is_owner && (is_local || !credentials.proven || self.superuser);
-        if mode == AccessMode::Guarded && *self.account != *ANONYMOUS && !is_owner {
-            AccessMode::Enforced
-        } else {
-            mode
-        }
-    }
 }
 
 /// Reason why an access key is rejected.
@@ -108,12 +107,12 @@ pub fn bind_secret(Secret(mut bytes): Secret, account: &str) -> Secret {
 }
 
 impl AccessState {
-    /// Finds the account of a caller.
+    /// Finds the account of a caller. A caller with an account has only its rights; the others have those of their user (A19).
     ///
     /// # Errors
     /// [`KeyError`] when the caller presents a key that was revoked, is disabled or has expired.
     pub fn identify(&self, credentials: &Credentials, now: WallTime) -> Result<Subject, KeyError> {
-        let superuser = credentials.is_superuser();
+        let Credentials { is_owner, is_local, is_in_group, .. } = *credentials;
         for credential in &credentials.shows {
             let account = match credential.strip_prefix("key:").map(|id| self.keys.get(id)) {
                 Some(None) => return Err(KeyError::Unknown),
@@ -129,33 +128,16 @@ impl AccessState {
                 return Ok(Subject {
                     account: account.clone(),
                     credential: credential.clone(),
-                    superuser,
+                    superuser: credentials.is_superuser(),
+                    is_local,
+                    is_in_group: false,
                     weak: is_weak,
                 });
             }
         }
         let credential = credentials.shows.first().cloned().unwrap_or_default();
-        Ok(Subject {
-            account: if superuser { ROOT_ACCOUNT } else { ANONYMOUS }.into(),
-            credential,
-            superuser,
-            weak: false,
-        })
-    }
-
-    /// Returns whether an agent in this mode refuses a call that lacks `unmet`.
-    #[must_use]
-    pub fn refuses(&self, mode: AccessMode, credentials: &Credentials, subject: &Subject, unmet: &Need) -> bool {
-        // Any certificate is trusted only while there are no accounts. Otherwise removing an account would add rights.
-        let is_trusted = credentials.is_owner || credentials.proven && self.rules.accounts().is_empty();
-        // An unknown token may be meant for a proxy, so it is refused only if the whole cluster enforces the rules.
-        let mode = if *unmet == Need::Key { mode } else { subject.mode(mode, credentials) };
-        credentials.strict
-            || match mode {
-                AccessMode::Open => false,
-                AccessMode::Guarded => unmet.is_guarded() && !is_trusted,
-                AccessMode::Enforced => true,
-            }
+        let account = if is_owner { ROOT_ACCOUNT } else { ANONYMOUS }.into();
+        Ok(Subject { account, credential, superuser: is_owner, is_local, is_in_group, weak: false })
     }
 
     /// Returns the part of a need that a caller lacks; none if the caller has everything. A missing path is named by
@@ -170,23 +152,39 @@ impl AccessState {
             }
             _ if self.is_root(subject) => true,
             Need::Right(right) => self.has_right(subject, right),
+            Need::Members => subject.is_local || self.has_right(subject, &Right::See),
+            Need::Output(service) => {
+                self.common_access(subject, &format!("{SERVICE_PATHS}/{service}")) >= PathAccess::See
+            }
             Need::AnyOperate => self
                 .listed_rights(subject)
                 .any(|right| matches!(right, Right::Operate | Right::OperateService(_) | Right::Root)),
             Need::AnyDefine => self.listed_rights(subject).any(|right| matches!(right, Right::Define(_))),
-            Need::Path(path, required) => {
-                let (path, space) = self.rules.space_of(path.as_str())?;
-                return (self.space_access(subject, space) < *required).then(|| Need::Path(path.clone(), *required));
-            }
-            Need::Prefix(prefix) => {
-                let (path, _) = self.rules.space_of(parent(prefix)?)?;
-                return self.path_filter(subject).hides_all(prefix).then(|| Need::Path(path.clone(), PathAccess::See));
-            }
+            Need::Path(path, required) => match self.rules.space_of(path.as_str()) {
+                Some((path, space)) => {
+                    return (self.space_access(subject, space) < *required)
+                        .then(|| Need::Path(path.clone(), *required));
+                }
+                None => self.common_access(subject, path.as_str()) >= *required,
+            },
+            Need::Prefix(prefix) => match parent(prefix).and_then(|parent| self.rules.space_of(parent)) {
+                Some((path, _)) => {
+                    return self
+                        .path_filter(subject)
+                        .hides_all(prefix)
+                        .then(|| Need::Path(path.clone(), PathAccess::See));
+                }
+                None => self.own_path(subject).is_none() || !self.path_filter(subject).hides_all(prefix),
+            },
             Need::SeeAll(prefix) | Need::UseAll(prefix) => {
                 let required = if matches!(need, Need::SeeAll(_)) { PathAccess::See } else { PathAccess::Use };
-                let enclosing = parent(prefix).and_then(|parent| self.rules.space_of(parent));
-                let inside = self.rules.spaces.iter().filter(|(path, _)| path.as_str().starts_with(prefix));
-                enclosing.into_iter().chain(inside).all(|(_, space)| self.space_access(subject, space) >= required)
+                let parent = parent(prefix).unwrap_or_default();
+                let enclosing = match self.rules.space_of(parent) {
+                    Some((_, space)) => self.space_access(subject, space),
+                    None => self.common_access(subject, parent),
+                };
+                let mut inside = self.rules.spaces.iter().filter(|(path, _)| path.as_str().starts_with(prefix));
+                enclosing >= required && inside.all(|(_, space)| self.space_access(subject, space) >= required)
             }
             Need::Enclosing(path) => {
                 let enclosing = parent(path.as_str()).and_then(|parent| self.rules.space_of(parent));
@@ -197,13 +195,12 @@ impl AccessState {
         (!is_met).then(|| need.clone())
     }
 
-    /// Whether the account of a session is certain to be refused. The agents' own sessions have no account, and a
+    /// Whether enforced rules are certain to refuse the account of a session. The agents' own sessions have no account, and a
     /// session of `anonymous` may belong to a client that has got an account since.
     #[must_use]
     pub fn refuses_account(&self, account: &Arc<str>, need: &Need) -> bool {
         let subject = Subject { account: account.clone(), ..Subject::default() };
-        let is_enforced = self.mode == AccessMode::Enforced && !["", ANONYMOUS, ROOT_ACCOUNT].contains(&&**account);
-        is_enforced && self.unmet_need(&subject, need).is_some()
+        !["", ANONYMOUS, ROOT_ACCOUNT].contains(&&**account) && self.unmet_need(&subject, need).is_some()
     }
 
     /// The paths that a caller may see.
@@ -212,9 +209,11 @@ impl AccessState {
         if self.is_root(subject) {
             return PathFilter::default();
         }
-        PathFilter::from_spaces(
-            self.rules.spaces.iter().map(|(path, space)| (path, self.space_access(subject, space) >= PathAccess::See)),
-        )
+        let own = self.own_path(subject).filter(|path| self.rules.space_of(path.as_str()).is_none());
+        let spaces = self.rules.spaces.iter();
+        let spaces = spaces.map(|(path, space)| (path, self.space_access(subject, space) >= PathAccess::See));
+        let hides_rest = self.common_access(subject, "") < PathAccess::See;
+        PathFilter::from_spaces(own.iter().map(|path| (path, true)).chain(spaces), hides_rest)
     }
 
     /// The rights of a caller.
@@ -237,11 +236,40 @@ impl AccessState {
         subject.superuser || !subject.weak && self.listed_rights(subject).any(|right| *right == Right::Root)
     }
 
-    /// The rights that the rules list for the account and for everybody.
+    /// Returns the path of a service that the rules do not list. Outside spaces, its rights count only there.
+    #[must_use]
+    pub fn own_path(&self, subject: &Subject) -> Option<Path> {
+        let name = subject.account.strip_prefix(SERVICE_PREFIX).filter(|_| self.is_unlisted_service(subject))?;
+        Path::new(&format!("{SERVICE_PATHS}/{name}")).ok()
+    }
+
+    fn is_unlisted_service(&self, subject: &Subject) -> bool {
+        subject.account.starts_with(SERVICE_PREFIX) && !self.rules.accounts().contains_key(&subject.account)
+    }
+
+    /// Returns how far the rights of a caller count for a path outside all spaces.
+    fn common_access(&self, subject: &Subject, path: &str) -> PathAccess {
+        let is_inside =
+            |own: Path| path.strip_prefix(own.as_str()).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
+        let everybody_may = |right| self.rules.accounts().get(ANONYMOUS).is_some_and(|all| all.may.contains(&right));
+        if !self.is_unlisted_service(subject)
+            || self.own_path(subject).is_some_and(is_inside)
+            || everybody_may(Right::Use)
+        {
+            PathAccess::Use
+        } else if everybody_may(Right::See) {
+            PathAccess::See
+        } else {
+            PathAccess::Nothing
+        }
+    }
+
+    /// The rights that the rules list for the account and for everybody, and those that the caller has without an account.
     fn listed_rights<'a>(&'a self, subject: &Subject) -> impl Iterator<Item = &'a Right> + use<'a> {
-        let entry = self.rules.accounts().get(&subject.account);
-        let implicit = if entry.is_none() { implicit_rights(&subject.account) } else { &[] };
-        entry.into_iter().chain(self.rules.accounts().get(ANONYMOUS)).flat_map(|account| &account.may).chain(implicit)
+        let accounts = [&*subject.account, ANONYMOUS].map(|name| self.rules.accounts().get(name));
+        let defaults: &[Right] =
+            if subject.is_in_group || self.is_unlisted_service(subject) { &DEFAULT_RIGHTS } else { &[] };
+        accounts.into_iter().flatten().flat_map(|account| &account.may).chain(defaults)
     }
 
     /// Whether a caller without `root` has a right.

@@ -20,5 +20,5 @@ mod tests;
 pub use decide::{Credentials, KeyError, Subject, bind_secret};
 pub use need::{Need, PathAccess, Right};
 pub use path_filter::PathFilter;
-pub use rules::{ANONYMOUS, AccessRules, Account, AccountLimits, MAX_ENTRIES, Space};
-pub use state::{AccessKey, AccessMode, AccessState, Author, Trial};
+pub use rules::{ANONYMOUS, AccessRules, Account, AccountLimits, LOCAL_GROUP, MAX_ENTRIES, Space};
+pub use state::{AccessKey, AccessMode, AccessState, Author, StoredMode, Trial};

@@ -83,6 +83,10 @@ impl fmt::Display for PathAccess {
 pub enum Need {
     /// This right.
     Right(Right),
+    /// The right `see`, or a call from the agent's machine.
+    Members,
+    /// Read access to the output of this service.
+    Output(String),
     /// The right to control at least one service.
     AnyOperate,
     /// The right to define services of at least one user.
@@ -129,21 +133,14 @@ impl Need {
     pub fn parse_right(text: &str) -> Option<Right> {
         text.strip_prefix(RIGHT_PREFIX)?.parse().ok()
     }
-
-    /// Whether the mode `guarded` checks this need for a caller without an account.
-    #[must_use]
-    pub fn is_guarded(&self) -> bool {
-        matches!(
-            self,
-            Self::Right(Right::Root | Right::Define(_)) | Self::AnyDefine | Self::Enclosing(_) | Self::Service(_)
-        )
-    }
 }
 
 impl fmt::Display for Need {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Right(right) => write!(f, "{RIGHT_PREFIX}{right}"),
+            Self::Members => write!(f, "{RIGHT_PREFIX}{}", Right::See),
+            Self::Output(service) => write!(f, "read access to the output of {service}"),
             Self::AnyOperate => f.write_str("a right to operate services"),
             Self::AnyDefine => f.write_str("a right to define services"),
             Self::Path(path, PathAccess::Use) => write!(f, "write access to {path}"),

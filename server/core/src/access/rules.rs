@@ -14,10 +14,16 @@ use crate::types::{Path, ServiceName};
 
 /// The account of callers that the rules do not know.
 pub const ANONYMOUS: &str = "anonymous";
-/// The account of root and of the agent's own user on a Unix socket, unless the rules name another one.
+/// The group of the operating system whose members may see and use, on their own machine.
+pub const LOCAL_GROUP: &str = "quorate";
+/// The account of root and of the agent's own user on their machine, unless the rules name another one.
 pub(super) const ROOT_ACCOUNT: &str = "root";
 /// Prefix of the credentials and accounts of services.
 pub(super) const SERVICE_PREFIX: &str = "service:";
+/// The path below which each service has one of its own, with its name.
+pub(super) const SERVICE_PATHS: &str = "services";
+/// The rights that services and the members of [`LOCAL_GROUP`] have without an account.
+pub(super) static DEFAULT_RIGHTS: [Right; 2] = [Right::See, Right::Use];
 /// Maximum number of accounts, of spaces, and of keys.
 pub const MAX_ENTRIES: usize = 2000;
 /// Maximum length of a name, in bytes.
@@ -222,8 +228,8 @@ pub(super) fn parent(path: &str) -> Option<&str> {
 }
 
 /// The rights of an account that the rules do not list.
-pub(super) fn implicit_rights(account: &str) -> &'static [Right] {
-    if account.starts_with(SERVICE_PREFIX) { &[Right::See, Right::Use] } else { &[] }
+fn implicit_rights(account: &str) -> &'static [Right] {
+    if account.starts_with(SERVICE_PREFIX) { &DEFAULT_RIGHTS } else { &[] }
 }
 
 fn is_privileged(right: &Right) -> bool {

@@ -6,26 +6,36 @@ use core::fmt::{self, Display};
 use super::rules::{ANONYMOUS, AccessRules};
 use crate::types::{Duration, WallTime};
 
-/// How strictly agents apply the rules. A later mode is stricter.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
+/// Whether an agent applies the rules.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub enum AccessMode {
     /// Everybody may do everything.
-    #[default]
     Open,
-    /// Calls that can run programs or change the rules need a trusted caller.
-    Guarded,
     /// The rules decide.
+    #[default]
     Enforced,
 }
 
-/// Enforcement that ends unless an operator confirms it.
+/// The mode as the cluster database stores it. A later one is stricter.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
+pub enum StoredMode {
+    /// The configuration of each agent decides.
+    #[default]
+    Open,
+    /// Written by 0.4.0, and in effect the same as `Enforced`.
+    Guarded,
+    /// All agents enforce the rules.
+    Enforced,
+}
+
+/// A time limit that 0.4.0 stored with `Enforced`. It has no effect, but old log entries must be applied as they were.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Trial {
-    /// The mode to revert to.
-    pub previous: AccessMode,
-    /// The time at which the mode reverts, by the clock of the agent that started the trial.
+    /// The mode before.
+    pub previous: StoredMode,
+    /// The end.
     pub end: WallTime,
-    /// The length. It bounds the trial when clocks differ.
+    /// The length.
     pub length: Duration,
 }
 
@@ -71,9 +81,9 @@ pub struct Author {
 pub struct AccessState {
     /// Rises with each change.
     pub revision: u64,
-    /// The mode of the cluster.
-    pub mode: AccessMode,
-    /// Set while the mode is on trial.
+    /// The mode of the cluster. [`Self::mode_at`] returns the one in effect.
+    pub mode: StoredMode,
+    /// See [`Trial`].
     pub trial: Option<Trial>,
     /// Accounts and spaces.
     pub rules: AccessRules,
@@ -93,13 +103,19 @@ impl AccessState {
         self.keys.values_mut().filter(|key| key.expires > now).for_each(|key| key.expires = AccessKey::DISABLED);
     }
 
-    /// Changes the mode. Enforcement starts with a trial of this length.
-    pub fn set_mode(&mut self, mode: AccessMode, now: WallTime, length: Duration) {
-        if mode != self.mode {
-            let end = WallTime(now.0.saturating_add(length.as_millis() as u64));
-            self.trial = (mode == AccessMode::Enforced).then_some(Trial { previous: self.mode, end, length });
-            self.mode = mode;
-        }
+    /// Returns the mode in effect at an agent with this configuration. It is open only if both say so (A19).
+    #[must_use]
+    pub fn mode_at(&self, configured: AccessMode) -> AccessMode {
+        if self.mode == StoredMode::Open { configured } else { AccessMode::Enforced }
+    }
+
+    /// Changes the mode of the cluster.
+    pub fn set_mode(&mut self, mode: AccessMode) {
+        self.trial = None;
+        self.mode = match mode {
+            AccessMode::Open => StoredMode::Open,
+            AccessMode::Enforced => StoredMode::Enforced,
+        };
     }
 
     /// Adds the entries that a backup has and this state lacks. Nobody loses an account (A5), and restored values are
@@ -113,7 +129,7 @@ impl AccessState {
         }
         if !same_cluster {
             // Everybody has the rights of `anonymous`, so a cluster that enforces its rules does not import them.
-            let should_import = |name: &str| name != ANONYMOUS || previous.mode != AccessMode::Enforced;
+            let should_import = |name: &str| name != ANONYMOUS || previous.mode != StoredMode::Enforced;
             for (name, account) in backup.rules.accounts().iter().filter(|(name, _)| should_import(name)) {
                 let mut account = account.clone();
                 account.shows.retain(|credential| self.rules.account_of(credential).is_none());
@@ -159,6 +175,15 @@ fn describe_changes<K: Ord + Display, V: PartialEq + Display>(
 }
 
 impl Display for AccessMode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Open => "open",
+            Self::Enforced => "enforced",
+        })
+    }
+}
+
+impl Display for StoredMode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Open => "open",

@@ -29,7 +29,7 @@ fn state() -> AccessState {
     }
     assert_eq!(rules.errors(), [""; 0]);
     let key = AccessKey { account: "bob".into(), hash: [0; 32], expires: WallTime(10), lifetime: None };
-    AccessState { revision: 1, mode: AccessMode::Enforced, trial: None, rules, keys: [("k".into(), key)].into() }
+    AccessState { revision: 1, mode: StoredMode::Enforced, trial: None, rules, keys: [("k".into(), key)].into() }
 }
 
 fn credentials(credential: &str) -> Credentials {
@@ -41,33 +41,42 @@ fn allows(state: &AccessState, caller: &Credentials, need: &Need) -> bool {
 }
 
 #[test]
-fn a15_guarded_mode_enforces_rights_of_known_accounts() {
-    let refused = |state: &AccessState, client: &Credentials| {
-        let subject = state.identify(client, WallTime(0)).unwrap();
-        [Right::Operate, Right::Root].map(|right| {
-            let unmet = state.unmet_need(&subject, &Need::Right(right));
-            unmet.is_some_and(|unmet| state.refuses(AccessMode::Guarded, client, &subject, &unmet))
-        })
-    };
-    let caller = |credential, owner, proven| Credentials {
-        is_owner: owner,
-        proven,
-        is_unix_socket: false,
-        ..credentials(credential)
-    };
-    for (client, expected) in [
-        (caller("key:k", false, true), [true, true]),
-        (caller("os:bob", false, false), [true, true]),
-        (caller("service:web", false, false), [true, true]),
-        (caller("uri:spiffe://x/admin", false, true), [false, false]),
-        (caller("dns:removed", false, true), [false, true]),
-        (caller("os:nobody", false, false), [false, true]),
-        (caller("os:bob", true, false), [false, false]),
-        (caller("service:web", true, false), [false, false]),
+fn a19_an_agent_is_open_only_if_its_configuration_and_the_cluster_say_so() {
+    let is_open = |mode, configured| AccessState { mode, ..state() }.mode_at(configured) == AccessMode::Open;
+    let stored = [StoredMode::Open, StoredMode::Guarded, StoredMode::Enforced];
+    assert_eq!(stored.map(|mode| is_open(mode, AccessMode::Open)), [true, false, false]);
+    assert_eq!(stored.map(|mode| is_open(mode, AccessMode::default())), [false; 3]);
+}
+
+#[test]
+fn a19_a_caller_has_the_rights_of_its_account_or_else_those_of_its_user() {
+    let local = |credential| Credentials { is_local: true, is_unix_socket: false, ..credentials(credential) };
+    let needs = [Need::Members, Need::Right(Right::See), Need::Right(Right::Use), Need::Right(Right::Root)];
+    for (caller, expected) in [
+        (Credentials::default(), [false; 4]),
+        (Credentials { proven: true, ..credentials("dns:any") }, [false; 4]),
+        (local("os:nobody"), [true, false, false, false]),
+        (Credentials { is_in_group: true, ..local("os:carl") }, [true, true, true, false]),
+        (Credentials { is_owner: true, ..local("os:root") }, [true; 4]),
+        (Credentials { is_owner: true, is_in_group: true, ..local("service:boss") }, [true, false, false, false]),
     ] {
-        assert_eq!(refused(&state(), &client), expected, "{client:?}");
+        assert_eq!(needs.each_ref().map(|need| allows(&state(), &caller, need)), expected, "{caller:?}");
     }
-    assert_eq!(refused(&AccessState::default(), &caller("dns:any", false, true)), [false, false]);
+}
+
+#[test]
+fn a19_a_service_without_an_account_has_only_its_own_paths_and_its_spaces() {
+    let may = |state: &AccessState, need| allows(state, &credentials("service:db"), &need);
+    let paths = ["services/db", "services/db/a", "db/a", "services/db2", "services/web/a", "services", "a"];
+    let writable = |state: &AccessState| paths.map(|text| may(state, Need::Path(path(text), PathAccess::Use)));
+    let mut state = state();
+    assert_eq!(writable(&state), [true, true, true, false, false, false, false]);
+    let prefixes = ["services/db/", "services/db", "services/", ""];
+    assert_eq!(prefixes.map(|prefix| may(&state, Need::UseAll(prefix.into()))), [true, false, false, false]);
+    assert_eq!(["", "a/"].map(|prefix| may(&state, Need::Prefix(prefix.into()))), [true, false]);
+    assert_eq!(["db", "web"].map(|service| may(&state, Need::Output(service.into()))), [true, false]);
+    state.rules.add("service:db", account("", "", "use"));
+    assert_eq!(writable(&state), [true; 7]);
 }
 
 #[test]
@@ -82,7 +91,20 @@ fn longest_space_matches_by_whole_segments() {
 #[test]
 fn a2_lists_show_exactly_what_a_get_may_read() {
     let state = state();
-    let paths = ["d", "db", "db-1", "db/x", "db/pub", "db/public", "db/public/x", "db/public/keys/1", "dbx", "web/1"];
+    let paths = [
+        "d",
+        "db",
+        "db-1",
+        "db/x",
+        "db/pub",
+        "db/public",
+        "db/public/x",
+        "db/public/keys/1",
+        "dbx",
+        "web/1",
+        "services/d",
+        "services/db/x",
+    ];
     for caller in ["os:admin", "os:alice", "os:bob", "service:db", "os:nobody"].map(credentials) {
         let filter = state.path_filter(&state.identify(&caller, WallTime(0)).unwrap());
         for location in paths {
@@ -162,10 +184,11 @@ fn a5_a8_restore_adds_spaces_and_keeps_root() {
         current.restore(&state(), same_cluster);
         assert_eq!((current.revision, &current.rules.spaces), (8, &state().rules.spaces));
         assert!(allows(&current, &credentials("os:bob"), &Need::Right(Right::Root)));
-        assert_eq!((current.keys.is_empty(), current.mode == AccessMode::Open), (same_cluster, same_cluster));
+        assert_eq!((current.keys.is_empty(), current.mode == StoredMode::Open), (same_cluster, same_cluster));
     }
-    let (mut on_trial, mut new) = (AccessState::default(), AccessState::default());
-    on_trial.set_mode(AccessMode::Enforced, WallTime(0), Duration::from_secs(1));
+    let trial = Trial { previous: StoredMode::Open, end: WallTime(1), length: Duration::from_secs(1) };
+    let on_trial = AccessState { mode: StoredMode::Enforced, trial: Some(trial), ..AccessState::default() };
+    let mut new = AccessState::default();
     new.restore(&on_trial, false);
     assert_eq!(new, AccessState::default());
     assert!(allows(&on_trial, &Credentials { is_owner: true, ..credentials("os:root") }, &Need::Right(Right::Root)));

@@ -41,7 +41,7 @@ pub use saved::{LogChange, LogMark, SavedLog};
 pub use state::{AbortReason, EndCause, Record, State, StateChange, StateEvent};
 
 use crate::{
-    access::AccessState,
+    access::{AccessMode, AccessState},
     quorum::tally::Configs,
     settings::{Limits, Settings},
     types::{ClusterUid, Duration, Epoch, Grant, Identity, Incarnation, Instant, Path, Revision, SessionId, Token},
@@ -67,6 +67,8 @@ pub struct Coordination {
     longest_ttl: Duration,
     /// The access rules in the cluster database.
     rules: Arc<AccessState>,
+    /// The access mode in this node's configuration.
+    access_mode: AccessMode,
     /// The cluster whose state this is.
     cluster: Option<ClusterUid>,
     /// The grant in force here.
@@ -107,6 +109,7 @@ impl Coordination {
             promised_at_start,
             longest_ttl: Duration::ZERO,
             rules: Arc::default(),
+            access_mode: settings.access_mode,
             cluster,
             grant: None,
             promised: Epoch::default(),

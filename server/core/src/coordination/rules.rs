@@ -5,7 +5,7 @@ use alloc::{sync::Arc, vec::Vec};
 
 use super::{Coordination, State, effect::Out, leader::Leader};
 use crate::{
-    access::{AccessState, Need, PathAccess, Right},
+    access::{AccessMode, AccessState, Need, PathAccess, Right},
     types::Instant,
     wire::{Act, EntryKind, Request},
 };
@@ -29,7 +29,8 @@ impl Coordination {
         }
         // No caller waits for the request number 0.
         let from = (self.me.name.clone(), 0);
-        let releases = forbidden_waits(&replica.state, &self.rules).into_iter();
+        let is_enforced = self.rules.mode_at(self.access_mode) == AccessMode::Enforced;
+        let releases = is_enforced.then(|| forbidden_waits(&replica.state, &self.rules)).into_iter().flatten();
         let releases = releases.map(|request| EntryKind::Request { from: from.clone(), request });
         for kind in (logged < revision).then_some(EntryKind::Rules(revision)).into_iter().chain(releases) {
             let Some(replica) = &mut self.replica else { return };

@@ -131,6 +131,8 @@ pub enum Command {
         /// Comes back in the [`Outcome`].
         caller_id: u64,
     },
+    /// Form the cluster for the first time, as soon as enough nodes have met.
+    Form,
     /// After a disaster: create a new cluster from the data of this node, with the members of its view.
     Refound {
         /// Comes back in the [`Outcome`].

@@ -283,6 +283,7 @@ impl Node {
     fn on_command(&mut self, now: Now, command: Command, out: &mut Vec<Effect>) {
         match command {
             Command::Leave => self.on_leave(now, out),
+            Command::Form => self.quorum.request_forming(),
             Command::Refound { caller_id } => {
                 let result = self.quorum(|quorum, out| quorum.refound(now, out));
                 out.push(reply(caller_id, result.map_or_else(Outcome::NotRefounded, Outcome::Refounded)));

@@ -1,6 +1,6 @@
 //! Bootstraps a cluster for the first time, and lets an operator create a new cluster after a disaster (*refound*).
 //!
-//! Only nodes that never belonged to a cluster form one, and only when the expected number of them is in one view. So
+//! Only nodes that never belonged to a cluster form one: if [`Forming`] allows it, and the expected number of them is in one view. So
 //! agents may start at any time and in any order, and a few early nodes do not form a cluster of their own. A node that
 //! has belonged to a cluster only ever continues with that cluster.
 //!
@@ -20,6 +20,7 @@ use super::{
     tally::has_majority,
 };
 use crate::{
+    settings::Forming,
     types::{Candidacy, ClusterUid, Identity, NodeId, Now, ViewRecord, Voter, VoterPolicy},
     wire::{QuorumMessage, Report},
 };
@@ -49,6 +50,11 @@ pub struct ClusterMove {
 }
 
 impl Quorum {
+    /// Handles an operator's request to form the cluster.
+    pub fn request_forming(&mut self) {
+        self.forming = Forming::Requested;
+    }
+
     /// Forms the cluster, if that is this node's task and the conditions are met.
     pub(super) fn bootstrap(&mut self, report_of: ReportOf<'_>, out: Out<'_>) {
         let Some(view) = self.stable_since.and_then(|_| self.view.clone()).filter(|_| !self.leaving) else { return };
@@ -56,7 +62,12 @@ impl Quorum {
             return self.forward_bootstrap(cluster, report_of, out);
         }
         let expected = self.profile.bootstrap_expect as usize;
-        if expected == 0 || self.cluster.is_some() || view.id.controller != self.me.name {
+        let is_own_task = match self.forming {
+            Forming::Never => false,
+            Forming::Allowed => view.id.controller == self.me.name,
+            Forming::Requested => true,
+        };
+        if expected == 0 || self.cluster.is_some() || !is_own_task {
             return;
         }
         let reports = self.member_reports(report_of);

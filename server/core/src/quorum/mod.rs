@@ -54,7 +54,7 @@ pub(crate) use tally::majority;
 use crate::{
     channel::{LeaseVote, Leases},
     database::Rules,
-    settings::Settings,
+    settings::{Forming, Settings},
     types::{
         Candidacy, CauseKind, ClusterUid, Duration, Epoch, Identity, Instant, Member, NodeId, NodeName, Now, Profile,
         Suffrage, ViewId, ViewRecord, Voter, VoterSets,
@@ -84,6 +84,7 @@ pub struct Quorum {
     max_vote_time: Duration,
     heartbeat: Duration,
     profile: Arc<Profile>,
+    forming: Forming,
     /// The cluster this node has become part of.
     cluster: Option<ClusterUid>,
 
@@ -145,6 +146,7 @@ impl Quorum {
             max_vote_time: settings.lease + settings.slack,
             heartbeat: settings.heartbeat,
             profile: settings.profile.clone(),
+            forming: settings.forming,
             cluster,
             view: None,
             previous_view: None,

@@ -6,6 +6,7 @@ use super::{
     Quorum,
     tally::{Configs, has_majority},
 };
+use crate::settings::Forming;
 use crate::types::{
     ClusterUid, Duration, Epoch, Grant, Identity, Instant, NodeName, Now, Suffrage, ViewId, ViewRecord, Voter,
     VoterPolicy,
@@ -20,6 +21,8 @@ pub enum NoQuorumReason {
     Unformed {
         /// Number of nodes that may vote and must be in one view; 0 if it is not configured on this node.
         expected: u32,
+        /// Whether this node may form the cluster then.
+        forming: Forming,
     },
     /// No view is in force: the members are agreeing on the next view.
     Transition,
@@ -133,7 +136,9 @@ impl Quorum {
         match self.check_voter_majority(view) {
             // A node with a new disk has no cluster until there is quorum, so a permanent loss goes before `Unformed`.
             reason @ NoQuorumReason::Minority { for_good: true, .. } => reason,
-            _ if self.cluster.is_none() => NoQuorumReason::Unformed { expected: self.profile.bootstrap_expect },
+            _ if self.cluster.is_none() => {
+                NoQuorumReason::Unformed { expected: self.profile.bootstrap_expect, forming: self.forming }
+            }
             reason => reason,
         }
     }

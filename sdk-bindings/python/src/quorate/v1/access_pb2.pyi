@@ -33,10 +33,7 @@ class _AccessModeEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_AccessMode
     ACCESS_MODE_OPEN: _AccessMode.ValueType  # 1
     """Everybody may do everything. Agents note what the rules would refuse."""
     ACCESS_MODE_GUARDED: _AccessMode.ValueType  # 2
-    """The rules decide about callers with an account. Other callers may do everything that needs neither `root` nor
-    `define`. Local root and the agent's own user may do everything, and so may any client certificate while the rules
-    have no account.
-    """
+    """Refused in requests. Where a cluster has stored it, agents enforce the rules."""
     ACCESS_MODE_ENFORCED: _AccessMode.ValueType  # 3
     """The rules decide."""
 
@@ -48,10 +45,7 @@ ACCESS_MODE_UNSPECIFIED: AccessMode.ValueType  # 0
 ACCESS_MODE_OPEN: AccessMode.ValueType  # 1
 """Everybody may do everything. Agents note what the rules would refuse."""
 ACCESS_MODE_GUARDED: AccessMode.ValueType  # 2
-"""The rules decide about callers with an account. Other callers may do everything that needs neither `root` nor
-`define`. Local root and the agent's own user may do everything, and so may any client certificate while the rules
-have no account.
-"""
+"""Refused in requests. Where a cluster has stored it, agents enforce the rules."""
 ACCESS_MODE_ENFORCED: AccessMode.ValueType  # 3
 """The rules decide."""
 Global___AccessMode: _TypeAlias = AccessMode  # noqa: Y015
@@ -127,7 +121,7 @@ class Account(_message.Message):
     LIMITS_FIELD_NUMBER: _builtins.int
     name: _builtins.str
     """1 to 64 letters, digits, ".", "_", "-" or "@". Callers without an account are "anonymous", whose rights everybody
-    has. A service is "service:NAME", and has `see` and `use` unless the rules list this account.
+    has. A service is "service:NAME", and has `see` and `use` for its own paths unless the rules list this account.
     """
     @_builtins.property
     def shows(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
@@ -333,7 +327,7 @@ class GetCallerResponse(_message.Message):
 
     @_builtins.property
     def trial_end_time(self) -> _timestamp_pb2.Timestamp:
-        """When the trial of that mode ends; unset without a trial."""
+        """Never set: the mode does not change by itself."""
 
     @_builtins.property
     def expire_time(self) -> _timestamp_pb2.Timestamp:
@@ -398,7 +392,7 @@ class GetAccessResponse(_message.Message):
 
     @_builtins.property
     def trial_end_time(self) -> _timestamp_pb2.Timestamp:
-        """When the trial ends; unset without a trial."""
+        """Never set: the mode does not change by itself."""
 
     @_builtins.property
     def rules(self) -> Global___AccessRules:
@@ -562,7 +556,7 @@ class SetAccessModeRequest(_message.Message):
     """The new mode."""
     @_builtins.property
     def trial(self) -> _duration_pb2.Duration:
-        """Length of the trial of ACCESS_MODE_ENFORCED: 1 s to 24 h; unset means 10 minutes."""
+        """Ignored: the mode does not change by itself."""
 
     def __init__(
         self,
@@ -598,7 +592,7 @@ class SetAccessModeResponse(_message.Message):
 
     @_builtins.property
     def trial_end_time(self) -> _timestamp_pb2.Timestamp:
-        """When the trial ends; unset without a trial."""
+        """Never set: the mode does not change by itself."""
 
     def __init__(
         self,

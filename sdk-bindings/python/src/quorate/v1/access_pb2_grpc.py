@@ -154,17 +154,18 @@ class AccessServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def SetAccessMode(self, request, context):
-        """Changes the mode. ACCESS_MODE_ENFORCED starts on trial: the previous mode returns unless ConfirmAccessMode is
-        called in time. Safe to retry.
+        """Changes the mode of the cluster. It counts only at agents with `access.mode = "open"`: all others enforce the rules.
+        Safe to retry.
 
-        Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE (the caller would lose `root`), QUORUM_LOST, OUTCOME_UNKNOWN.
+        Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE (the caller would lose `root`, or the answering agent would go on to
+        enforce the rules), QUORUM_LOST, OUTCOME_UNKNOWN.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ConfirmAccessMode(self, request, context):
-        """Ends the trial and keeps ACCESS_MODE_ENFORCED. Safe to retry.
+        """Checks that the answering agent enforces the rules. Safe to retry.
 
         Errors: CLUSTER_STATE (the rules are not enforced), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
         """

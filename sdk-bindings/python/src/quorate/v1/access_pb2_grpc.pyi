@@ -57,13 +57,14 @@ class AccessServiceStub:
     Errors: BAD_REQUEST, CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
     """
     SetAccessMode: _grpc.UnaryUnaryMultiCallable[_access_pb2.SetAccessModeRequest, _access_pb2.SetAccessModeResponse]
-    """Changes the mode. ACCESS_MODE_ENFORCED starts on trial: the previous mode returns unless ConfirmAccessMode is
-    called in time. Safe to retry.
+    """Changes the mode of the cluster. It counts only at agents with `access.mode = "open"`: all others enforce the rules.
+    Safe to retry.
 
-    Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE (the caller would lose `root`), QUORUM_LOST, OUTCOME_UNKNOWN.
+    Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE (the caller would lose `root`, or the answering agent would go on to
+    enforce the rules), QUORUM_LOST, OUTCOME_UNKNOWN.
     """
     ConfirmAccessMode: _grpc.UnaryUnaryMultiCallable[_access_pb2.ConfirmAccessModeRequest, _access_pb2.ConfirmAccessModeResponse]
-    """Ends the trial and keeps ACCESS_MODE_ENFORCED. Safe to retry.
+    """Checks that the answering agent enforces the rules. Safe to retry.
 
     Errors: CLUSTER_STATE (the rules are not enforced), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
     """
@@ -136,13 +137,14 @@ class AccessServiceAsyncStub(AccessServiceStub):
     Errors: BAD_REQUEST, CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
     """
     SetAccessMode: _aio.UnaryUnaryMultiCallable[_access_pb2.SetAccessModeRequest, _access_pb2.SetAccessModeResponse]  # type: ignore[assignment]
-    """Changes the mode. ACCESS_MODE_ENFORCED starts on trial: the previous mode returns unless ConfirmAccessMode is
-    called in time. Safe to retry.
+    """Changes the mode of the cluster. It counts only at agents with `access.mode = "open"`: all others enforce the rules.
+    Safe to retry.
 
-    Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE (the caller would lose `root`), QUORUM_LOST, OUTCOME_UNKNOWN.
+    Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE (the caller would lose `root`, or the answering agent would go on to
+    enforce the rules), QUORUM_LOST, OUTCOME_UNKNOWN.
     """
     ConfirmAccessMode: _aio.UnaryUnaryMultiCallable[_access_pb2.ConfirmAccessModeRequest, _access_pb2.ConfirmAccessModeResponse]  # type: ignore[assignment]
-    """Ends the trial and keeps ACCESS_MODE_ENFORCED. Safe to retry.
+    """Checks that the answering agent enforces the rules. Safe to retry.
 
     Errors: CLUSTER_STATE (the rules are not enforced), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
     """
@@ -242,10 +244,11 @@ class AccessServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _access_pb2.SetAccessModeRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_access_pb2.SetAccessModeResponse, _abc.Awaitable[_access_pb2.SetAccessModeResponse]]:
-        """Changes the mode. ACCESS_MODE_ENFORCED starts on trial: the previous mode returns unless ConfirmAccessMode is
-        called in time. Safe to retry.
+        """Changes the mode of the cluster. It counts only at agents with `access.mode = "open"`: all others enforce the rules.
+        Safe to retry.
 
-        Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE (the caller would lose `root`), QUORUM_LOST, OUTCOME_UNKNOWN.
+        Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE (the caller would lose `root`, or the answering agent would go on to
+        enforce the rules), QUORUM_LOST, OUTCOME_UNKNOWN.
         """
 
     @_abc_1.abstractmethod
@@ -254,7 +257,7 @@ class AccessServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _access_pb2.ConfirmAccessModeRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_access_pb2.ConfirmAccessModeResponse, _abc.Awaitable[_access_pb2.ConfirmAccessModeResponse]]:
-        """Ends the trial and keeps ACCESS_MODE_ENFORCED. Safe to retry.
+        """Checks that the answering agent enforces the rules. Safe to retry.
 
         Errors: CLUSTER_STATE (the rules are not enforced), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
         """

@@ -31,9 +31,7 @@ class _QuorumReasonEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_QuorumRe
     QUORUM_REASON_UNSPECIFIED: _QuorumReason.ValueType  # 0
     """The node has quorum."""
     QUORUM_REASON_NOT_FORMED: _QuorumReason.ValueType  # 1
-    """The cluster was never formed, because too few nodes that may vote have met. `text` says how many are required. If
-    `bootstrap_expect` is not set, the cluster will never form.
-    """
+    """The cluster was never formed, or this node has not reached it. `text` says what is missing."""
     QUORUM_REASON_TRANSITION: _QuorumReason.ValueType  # 2
     """The members are agreeing on a new view."""
     QUORUM_REASON_MINORITY: _QuorumReason.ValueType  # 3
@@ -49,9 +47,7 @@ class QuorumReason(_QuorumReason, metaclass=_QuorumReasonEnumTypeWrapper):
 QUORUM_REASON_UNSPECIFIED: QuorumReason.ValueType  # 0
 """The node has quorum."""
 QUORUM_REASON_NOT_FORMED: QuorumReason.ValueType  # 1
-"""The cluster was never formed, because too few nodes that may vote have met. `text` says how many are required. If
-`bootstrap_expect` is not set, the cluster will never form.
-"""
+"""The cluster was never formed, or this node has not reached it. `text` says what is missing."""
 QUORUM_REASON_TRANSITION: QuorumReason.ValueType  # 2
 """The members are agreeing on a new view."""
 QUORUM_REASON_MINORITY: QuorumReason.ValueType  # 3
@@ -506,6 +502,55 @@ class ExplainQuorumResponse(_message.Message):
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___ExplainQuorumResponse: _TypeAlias = ExplainQuorumResponse  # noqa: Y015
+
+@_typing.final
+class FormClusterRequest(_message.Message):
+    """Request message for FormCluster."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    def __init__(
+        self,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___FormClusterRequest: _TypeAlias = FormClusterRequest  # noqa: Y015
+
+@_typing.final
+class FormClusterResponse(_message.Message):
+    """Response message for FormCluster."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: _builtins.int
+    CLUSTER_UID_FIELD_NUMBER: _builtins.int
+    EXISTED_FIELD_NUMBER: _builtins.int
+    cluster_uid: _builtins.str
+    """Identity of the cluster (a UUID)."""
+    existed: _builtins.bool
+    """True if the node had its cluster before the call."""
+    @_builtins.property
+    def header(self) -> _common_pb2.ResponseHeader:
+        """Cluster state that this response reflects."""
+
+    def __init__(
+        self,
+        *,
+        header: _common_pb2.ResponseHeader | None = ...,
+        cluster_uid: _builtins.str = ...,
+        existed: _builtins.bool = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_uid", b"cluster_uid", "existed", b"existed", "header", b"header"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___FormClusterResponse: _TypeAlias = FormClusterResponse  # noqa: Y015
 
 @_typing.final
 class ForceNewClusterRequest(_message.Message):

@@ -65,6 +65,11 @@ class QuorumServiceStub:
                 request_serializer=quorate_dot_v1_dot_quorum__pb2.ExplainQuorumRequest.SerializeToString,
                 response_deserializer=quorate_dot_v1_dot_quorum__pb2.ExplainQuorumResponse.FromString,
                 _registered_method=True)
+        self.FormCluster = channel.unary_unary(
+                '/quorate.v1.QuorumService/FormCluster',
+                request_serializer=quorate_dot_v1_dot_quorum__pb2.FormClusterRequest.SerializeToString,
+                response_deserializer=quorate_dot_v1_dot_quorum__pb2.FormClusterResponse.FromString,
+                _registered_method=True)
         self.ForceNewCluster = channel.unary_unary(
                 '/quorate.v1.QuorumService/ForceNewCluster',
                 request_serializer=quorate_dot_v1_dot_quorum__pb2.ForceNewClusterRequest.SerializeToString,
@@ -133,6 +138,19 @@ class QuorumServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def FormCluster(self, request, context):
+        """Forms a new cluster, as soon as `quorum.bootstrap_expect` nodes that may vote are in the view of the answering node,
+        and none of them has a cluster. Changes nothing if this node has one. Machines that were set up with
+        `quorated init` do not need this call.
+
+        Blocks for at most 10 s, until the node has a cluster. Safe to retry. Errors: CLUSTER_STATE with the state
+        "not_configured" if this node only joins clusters, or "unformed" if the time is over. The request then stands until
+        the agent stops.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def ForceNewCluster(self, request, context):
         """Forms a new cluster from the answering node's copy of the cluster database. Use it only after a disaster: when most
         voters are permanently lost and nothing else can restore quorum.
@@ -182,6 +200,11 @@ def add_QuorumServiceServicer_to_server(servicer, server):
                     servicer.ExplainQuorum,
                     request_deserializer=quorate_dot_v1_dot_quorum__pb2.ExplainQuorumRequest.FromString,
                     response_serializer=quorate_dot_v1_dot_quorum__pb2.ExplainQuorumResponse.SerializeToString,
+            ),
+            'FormCluster': grpc.unary_unary_rpc_method_handler(
+                    servicer.FormCluster,
+                    request_deserializer=quorate_dot_v1_dot_quorum__pb2.FormClusterRequest.FromString,
+                    response_serializer=quorate_dot_v1_dot_quorum__pb2.FormClusterResponse.SerializeToString,
             ),
             'ForceNewCluster': grpc.unary_unary_rpc_method_handler(
                     servicer.ForceNewCluster,
@@ -330,6 +353,33 @@ class QuorumService:
             '/quorate.v1.QuorumService/ExplainQuorum',
             quorate_dot_v1_dot_quorum__pb2.ExplainQuorumRequest.SerializeToString,
             quorate_dot_v1_dot_quorum__pb2.ExplainQuorumResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def FormCluster(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/quorate.v1.QuorumService/FormCluster',
+            quorate_dot_v1_dot_quorum__pb2.FormClusterRequest.SerializeToString,
+            quorate_dot_v1_dot_quorum__pb2.FormClusterResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -71,6 +71,15 @@ class QuorumServiceStub:
     Never blocks. Safe to retry. Errors: BAD_REQUEST; NODE_NOT_FOUND for a name that is neither in the view nor that of
     a voter.
     """
+    FormCluster: _grpc.UnaryUnaryMultiCallable[_quorum_pb2.FormClusterRequest, _quorum_pb2.FormClusterResponse]
+    """Forms a new cluster, as soon as `quorum.bootstrap_expect` nodes that may vote are in the view of the answering node,
+    and none of them has a cluster. Changes nothing if this node has one. Machines that were set up with
+    `quorated init` do not need this call.
+
+    Blocks for at most 10 s, until the node has a cluster. Safe to retry. Errors: CLUSTER_STATE with the state
+    "not_configured" if this node only joins clusters, or "unformed" if the time is over. The request then stands until
+    the agent stops.
+    """
     ForceNewCluster: _grpc.UnaryUnaryMultiCallable[_quorum_pb2.ForceNewClusterRequest, _quorum_pb2.ForceNewClusterResponse]
     """Forms a new cluster from the answering node's copy of the cluster database. Use it only after a disaster: when most
     voters are permanently lost and nothing else can restore quorum.
@@ -132,6 +141,15 @@ class QuorumServiceAsyncStub(QuorumServiceStub):
 
     Never blocks. Safe to retry. Errors: BAD_REQUEST; NODE_NOT_FOUND for a name that is neither in the view nor that of
     a voter.
+    """
+    FormCluster: _aio.UnaryUnaryMultiCallable[_quorum_pb2.FormClusterRequest, _quorum_pb2.FormClusterResponse]  # type: ignore[assignment]
+    """Forms a new cluster, as soon as `quorum.bootstrap_expect` nodes that may vote are in the view of the answering node,
+    and none of them has a cluster. Changes nothing if this node has one. Machines that were set up with
+    `quorated init` do not need this call.
+
+    Blocks for at most 10 s, until the node has a cluster. Safe to retry. Errors: CLUSTER_STATE with the state
+    "not_configured" if this node only joins clusters, or "unformed" if the time is over. The request then stands until
+    the agent stops.
     """
     ForceNewCluster: _aio.UnaryUnaryMultiCallable[_quorum_pb2.ForceNewClusterRequest, _quorum_pb2.ForceNewClusterResponse]  # type: ignore[assignment]
     """Forms a new cluster from the answering node's copy of the cluster database. Use it only after a disaster: when most
@@ -221,6 +239,21 @@ class QuorumServiceServicer(metaclass=_abc_1.ABCMeta):
 
         Never blocks. Safe to retry. Errors: BAD_REQUEST; NODE_NOT_FOUND for a name that is neither in the view nor that of
         a voter.
+        """
+
+    @_abc_1.abstractmethod
+    def FormCluster(
+        self,
+        request: _quorum_pb2.FormClusterRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_quorum_pb2.FormClusterResponse, _abc.Awaitable[_quorum_pb2.FormClusterResponse]]:
+        """Forms a new cluster, as soon as `quorum.bootstrap_expect` nodes that may vote are in the view of the answering node,
+        and none of them has a cluster. Changes nothing if this node has one. Machines that were set up with
+        `quorated init` do not need this call.
+
+        Blocks for at most 10 s, until the node has a cluster. Safe to retry. Errors: CLUSTER_STATE with the state
+        "not_configured" if this node only joins clusters, or "unformed" if the time is over. The request then stands until
+        the agent stops.
         """
 
     @_abc_1.abstractmethod

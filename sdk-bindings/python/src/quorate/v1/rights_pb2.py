@@ -25,7 +25,7 @@ _sym_db = _symbol_database.Default()
 from google.protobuf import descriptor_pb2 as google_dot_protobuf_dot_descriptor__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17quorate/v1/rights.proto\x12\nquorate.v1\x1a google/protobuf/descriptor.proto*\xb0\x01\n\x05Right\x12\x15\n\x11RIGHT_UNSPECIFIED\x10\x00\x12\x10\n\x0cRIGHT_ANYONE\x10\x01\x12\x10\n\x0cRIGHT_HOLDER\x10\x02\x12\r\n\tRIGHT_SEE\x10\x03\x12\r\n\tRIGHT_USE\x10\x04\x12\x11\n\rRIGHT_OPERATE\x10\x05\x12\x19\n\x15RIGHT_OPERATE_SERVICE\x10\x06\x12\x10\n\x0cRIGHT_DEFINE\x10\x07\x12\x0e\n\nRIGHT_ROOT\x10\x08:Z\n\x0erequired_right\x12\x1e.google.protobuf.MethodOptions\x18\x8d\x8c\x03 \x01(\x0e\x32\x11.quorate.v1.RightR\rrequiredRightB~\n\rio.quorate.v1B\x0bRightsProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xea\x02\x0bQuorate::V1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17quorate/v1/rights.proto\x12\nquorate.v1\x1a google/protobuf/descriptor.proto*\xc3\x01\n\x05Right\x12\x15\n\x11RIGHT_UNSPECIFIED\x10\x00\x12\x10\n\x0cRIGHT_ANYONE\x10\x01\x12\x10\n\x0cRIGHT_HOLDER\x10\x02\x12\r\n\tRIGHT_SEE\x10\x03\x12\r\n\tRIGHT_USE\x10\x04\x12\x11\n\rRIGHT_OPERATE\x10\x05\x12\x19\n\x15RIGHT_OPERATE_SERVICE\x10\x06\x12\x10\n\x0cRIGHT_DEFINE\x10\x07\x12\x0e\n\nRIGHT_ROOT\x10\x08\x12\x11\n\rRIGHT_MEMBERS\x10\t:Z\n\x0erequired_right\x12\x1e.google.protobuf.MethodOptions\x18\x8d\x8c\x03 \x01(\x0e\x32\x11.quorate.v1.RightR\rrequiredRightB~\n\rio.quorate.v1B\x0bRightsProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xea\x02\x0bQuorate::V1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -34,5 +34,5 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['DESCRIPTOR']._loaded_options = None
   _globals['DESCRIPTOR']._serialized_options = b'\n\rio.quorate.v1B\013RightsProtoP\001Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\242\002\003QRT\252\002\nQuorate.V1\312\002\nQuorate\\V1\352\002\013Quorate::V1'
   _globals['_RIGHT']._serialized_start=74
-  _globals['_RIGHT']._serialized_end=250
+  _globals['_RIGHT']._serialized_end=269
 # @@protoc_insertion_point(module_scope)

@@ -42,6 +42,8 @@ class _RightEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_Right.ValueType
     """The right `define:USER` for the user of each service that changes."""
     RIGHT_ROOT: _Right.ValueType  # 8
     """The right `root`."""
+    RIGHT_MEMBERS: _Right.ValueType  # 9
+    """The right `see`, unless the caller is on the agent's machine. The method only reads who is a member, or who votes."""
 
 class Right(_Right, metaclass=_RightEnumTypeWrapper):
     """Right that a method requires of its caller. A method that names paths also needs access to their spaces."""
@@ -64,6 +66,8 @@ RIGHT_DEFINE: Right.ValueType  # 7
 """The right `define:USER` for the user of each service that changes."""
 RIGHT_ROOT: Right.ValueType  # 8
 """The right `root`."""
+RIGHT_MEMBERS: Right.ValueType  # 9
+"""The right `see`, unless the caller is on the agent's machine. The method only reads who is a member, or who votes."""
 Global___Right: _TypeAlias = Right  # noqa: Y015
 
 REQUIRED_RIGHT_FIELD_NUMBER: _builtins.int

@@ -99,12 +99,31 @@ impl Issuer {
 
     /// Renews a node's certificate. Any member may ask, since a certificate is useless without its private key.
     async fn renew(&self, request: RenewRequest) -> AdmissionResult {
-        let RenewRequest { node, signing_request, certificate, revision } = request;
+        let RenewRequest { node, signing_request, certificate, revision, secret_id } = request;
         let key = PublicKey::from_request(&signing_request).ok_or(Refusal::BadRequest)?;
         let registry = self.latest_registry().await?;
-        // While plain text is accepted, membership itself is the proof. The leader needs no proof.
+        let has_secret = !secret_id.is_empty();
+        let is_ended =
+            registry::is_secret_ended(&registry, &secret_id, |node| self.credentials.evicted().contains(node));
+        // An eviction ends only the secrets that are recorded.
+        if has_secret && registry.generation > 0 {
+            self.change(Kind::Secret(secret_id), None).await?;
+        }
+        // The handshake has checked the secret. While plain text is accepted, membership itself is the proof. The leader needs none.
         let is_open = self.mode != PeerMode::Require && registry::recorded_key(&registry, &node).is_none();
-        if certificate.is_empty() && (is_open || node == self.me.as_str()) {
+        let is_proven = has_secret && !is_ended || is_open || node == self.me.as_str();
+        if certificate.is_empty()
+            && has_secret
+            && !is_proven
+            && !registry::has_key(&registry, &node, &key.fingerprint())
+        {
+            return Err(if self.credentials.evicted().contains(&node) {
+                Refusal::Evicted
+            } else {
+                Refusal::SecretEnded
+            });
+        }
+        if certificate.is_empty() && is_proven {
             self.signing_key(&registry)?;
             self.change(Kind::Enrol(recorded_key(&node, &key, Vec::new())), None).await?;
         }

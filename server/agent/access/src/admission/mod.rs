@@ -71,7 +71,7 @@ pub fn prepare(
     if rustls::pki_types::DnsName::try_from(config.node_name.as_str()).is_err() {
         return Err(SetupError::NodeName(config.node_name.clone()));
     }
-    credentials.ensure_key()?;
+    credentials.ensure_key(config.node_name.as_str())?;
     credentials.set_evictions(&durable.evictions);
     let issuer = consensus_handle.install_issuer(|consensus| Issuer::new(config, consensus, credentials.clone()));
     let api_hosts = config.tls.api_authority.then(|| api_certificate::hosts(config));

@@ -26,6 +26,9 @@ pub fn text(refusal: Refusal, node: &str) -> String {
         ),
         Refusal::Evicted => format!("node {node} is evicted: after `quorate readmit {node}`, {invite}"),
         Refusal::UnknownKey => format!("the key of this node is not recorded: stop the agent, {invite}"),
+        Refusal::SecretEnded => {
+            format!("an eviction has ended the cluster's secret: give all nodes a new one, or {invite}")
+        }
         Refusal::KeyInUse => format!("another node has the same key, so the data folder is a copy: {invite}"),
         Refusal::Full => "the cluster has too many keys and invitations: evict the nodes that are gone".into(),
     }

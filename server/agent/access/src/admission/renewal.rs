@@ -71,6 +71,7 @@ async fn renew(issuer: &Issuer, context: &Context) -> Result<Duration, Refusal> 
         signing_request: credentials.signing_request().map_err(|_| Refusal::UnknownKey)?,
         certificate: credentials.certificate().unwrap_or_default(),
         revision: credentials.registry().revision,
+        secret_id: credentials.secret_id().unwrap_or_default(),
     };
     let answer = ask(&context.handle, None, Kind::Renew(request), None).await?;
     if let Some(registry) = answer.registry {
@@ -107,6 +108,11 @@ fn report(issuer: &Issuer, context: &Context, failure: Option<Refusal>) {
     }
     let describe = |refusal| refusal::text(refusal, issuer.me.as_str());
     let text = match (failure, until) {
+        (Some(Refusal::Unavailable), None) if issuer.credentials.secret_id().is_some() => {
+            "this node has no certificate yet, and gets one when it has quorum. If peers refuse it, they have another secret, or \
+             an eviction has ended this one"
+                .to_owned()
+        }
         // The node reaches no leader because it has no certificate.
         (Some(Refusal::Unavailable), None) if issuer.mode == PeerMode::Require => {
             format!("this node has no certificate: {}", describe(Refusal::UnknownKey))

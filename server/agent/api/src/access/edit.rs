@@ -7,7 +7,7 @@ use quorate_agent_access::peer_requests::send_to_members;
 use quorate_agent_host::clock::wall;
 use quorate_agent_wire::access as records;
 use quorate_core::{
-    access::{AccessMode, AccessState, MAX_ENTRIES, Need, Right},
+    access::{AccessState, MAX_ENTRIES},
     database::{Applied, ChangeKind},
 };
 use quorate_proto::store::v1::access_request::Kind as AccessRequestKind;
@@ -87,13 +87,8 @@ impl Caller {
     fn check_no_lockout(&self, before: &AccessState, next: &AccessState) -> Result<(), ApiError> {
         let credentials = self.permit.credentials();
         let has_root = |state: &AccessState| {
-            let mode = self.gate.mode(state);
-            match state.identify(&credentials, wall()) {
-                Ok(subject) => {
-                    state.is_root(&subject) || !state.refuses(mode, &credentials, &subject, &Need::Right(Right::Root))
-                }
-                Err(_) => mode == AccessMode::Open,
-            }
+            !credentials.is_held_to_rules(self.gate.mode(state))
+                || state.identify(&credentials, wall()).is_ok_and(|subject| state.is_root(&subject))
         };
         if has_root(before) && !has_root(next) {
             let text = "you would lose the right root: call as root over the agent's Unix socket, or with a key or a \

@@ -3,10 +3,11 @@
 use quorate_agent_access::Method;
 use quorate_agent_host::clock::wall;
 use quorate_core::{
-    access::{ANONYMOUS, AccessState, Credentials, Need, PathAccess, Right, Subject},
+    access::{ANONYMOUS, AccessState, Credentials, LOCAL_GROUP, Need, PathAccess, Right, Subject},
     values::INTERNAL_PREFIX,
 };
 use quorate_proto::v1::{self, ExplainAccessRequest};
+use rustix::process::geteuid;
 
 use crate::shared::{
     error::ApiError,
@@ -44,7 +45,17 @@ pub(super) fn explain(state: &AccessState, request: &ExplainAccessRequest) -> Re
 
 fn parse_subject(state: &AccessState, name: &str) -> Result<Subject, ApiError> {
     if name.contains(':') {
-        let credentials = Credentials { shows: vec![name.into()], is_unix_socket: true, ..Credentials::default() };
+        let user = name.strip_prefix("os:");
+        let credentials = Credentials {
+            shows: vec![name.into()],
+            is_owner: user
+                .and_then(quorate_processes::user_id)
+                .is_some_and(|uid| uid == 0 || uid == geteuid().as_raw()),
+            is_local: user.is_some(),
+            is_in_group: user.is_some_and(|user| quorate_processes::is_in_group(user, LOCAL_GROUP)),
+            is_unix_socket: true,
+            ..Credentials::default()
+        };
         return state
             .identify(&credentials, wall())
             .map_err(|error| ApiError::bad_request("account", error.to_string()));

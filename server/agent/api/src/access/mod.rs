@@ -32,8 +32,6 @@ use super::shared::{
 };
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
-/// Default length of a trial: the time after which enforcement ends, unless an operator confirms it.
-const DEFAULT_TRIAL: Duration = Duration::from_secs(600);
 /// Maximum characters of an error about rules. Clients limit the size of the trailers that carry it.
 const MAX_ERROR_CHARS: usize = 600;
 
@@ -89,7 +87,7 @@ impl AccessService for Handlers {
                 .collect(),
             may: state.rights(&subject).iter().map(ToString::to_string).collect(),
             mode: records::mode_to_pb(caller.gate.mode(&state)),
-            trial_end_time: state.trial.map(|trial| map::timestamp(trial.end)),
+            trial_end_time: None,
             expire_time: key.map(|key| map::timestamp(key.expires)),
         }))
     }
@@ -101,7 +99,7 @@ impl AccessService for Handlers {
             header: caller.header(),
             revision: state.revision,
             mode: records::mode_to_pb(caller.gate.mode(&state)),
-            trial_end_time: state.trial.map(|trial| map::timestamp(trial.end)),
+            trial_end_time: None,
             rules: Some(records::rules_to_pb(&state.rules)),
             keys: state.keys.iter().map(key_message).collect(),
         }))
@@ -155,13 +153,18 @@ impl AccessService for Handlers {
 
     async fn set_access_mode(&self, request: Request<SetAccessModeRequest>) -> RpcResult<SetAccessModeResponse> {
         let caller = Caller::of(&request)?;
-        let SetAccessModeRequest { mode, trial } = request.into_inner();
-        let (mode, trial) = (
-            records::mode(mode).map_err(|error| invalid_field("mode", &error))?,
-            parse_bounded_duration("trial", trial, DEFAULT_TRIAL, 1)?,
-        );
+        let mode = match request.get_ref().mode() {
+            v1::AccessMode::Enforced => AccessMode::Enforced,
+            v1::AccessMode::Open => AccessMode::Open,
+            _ => return Err(invalid_field("mode", "must be ACCESS_MODE_ENFORCED or ACCESS_MODE_OPEN").into()),
+        };
+        if mode == AccessMode::Open && caller.gate.configured_mode() == AccessMode::Enforced {
+            let text = "this agent enforces the rules whatever the cluster says: first set access.mode = \"open\" in the \
+                        configuration of the agents";
+            return Err(ApiError::ClusterState { state: "enforced", text }.into());
+        }
         let result = caller.edit_access(false, |state| {
-            state.set_mode(mode, wall(), trial);
+            state.set_mode(mode);
             Ok(())
         });
         let (state, _) = result.await?;
@@ -169,7 +172,7 @@ impl AccessService for Handlers {
             header: caller.header(),
             revision: state.revision,
             mode: records::mode_to_pb(caller.gate.mode(&state)),
-            trial_end_time: state.trial.map(|trial| map::timestamp(trial.end)),
+            trial_end_time: None,
         }))
     }
 
@@ -179,8 +182,8 @@ impl AccessService for Handlers {
     ) -> RpcResult<ConfirmAccessModeResponse> {
         let caller = Caller::of(&request)?;
         let result = caller.edit_access(false, |state| {
-            if state.mode != AccessMode::Enforced {
-                let text = "the rules are not enforced, or their trial is over: run `quorate access enforce`";
+            if caller.gate.mode(state) != AccessMode::Enforced {
+                let text = "the rules are not enforced: run `quorate access enforce`";
                 return Err(ApiError::ClusterState { state: "not_enforced", text });
             }
             state.trial = None;

@@ -22,8 +22,8 @@ pub async fn targets(context: &Arc<Context>, request: &Parts) -> Result<String, 
     let is_names = request.uri.path() == NAMES_PATH;
     let groups = async {
         let prefix = prefix(request.uri.query().unwrap_or_default(), is_names)?;
-        let method = Method::by_name(if is_names { "ListNames" } else { "ListNodes" });
-        let method = method.ok_or(ApiError::Internal("a method is missing"))?;
+        // The lists need no right, like the metrics. Spaces hide their names.
+        let method = Method::by_name("GetCaller").ok_or(ApiError::Internal("a method is missing"))?;
         let permit =
             Permit::issue(context.gate.clone(), method, (&request.headers, &request.extensions), false).await?;
         let readiness = context.handle.readiness();

@@ -1,4 +1,4 @@
-//! Metrics, health checks and the browser page over plain HTTP/1.1.
+//! Metrics, health checks and the browser page over HTTP/1.1, in plain text or TLS.
 //!
 //! The program contains the files of the page. The page calls the agent by gRPC-Web at this endpoint, which lets only some
 //! calls pass. This module knows three functions of the agent, those calls, and the allowed host names. A client that is
@@ -7,17 +7,20 @@
 mod discovery;
 mod reply;
 
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use std::{convert::Infallible, io, sync::Arc, time::Duration};
 
 use hyper::{server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use quorate_agent_access::BrowserCaller;
+use quorate_agent_tls::ApiTls;
+use quorate_agent_transport::TLS_HANDSHAKE;
 use tokio::{
     net::{TcpListener, TcpStream},
     sync::{OwnedSemaphorePermit, Semaphore},
     time::{sleep, timeout},
 };
-use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use tokio_rustls::{TlsAcceptor, server::TlsStream};
+use tokio_util::{either::Either, sync::CancellationToken, task::TaskTracker};
 
 pub use self::reply::Sources;
 
@@ -77,6 +80,18 @@ async fn accept(listener: &TcpListener, permits: &Arc<Semaphore>) -> (TcpStream,
     }
 }
 
+/// Performs the TLS handshake if the client begins one, and the agent has a certificate.
+async fn accept_tls(stream: TcpStream, tls: Option<&ApiTls>) -> io::Result<Either<TcpStream, TlsStream<TcpStream>>> {
+    let mut first = [0];
+    stream.peek(&mut first).await?;
+    let Some(config) = tls.filter(|_| first == [TLS_HANDSHAKE]).and_then(ApiTls::server_config) else {
+        return Ok(Either::Left(stream));
+    };
+    let mut config = Arc::unwrap_or_clone(config);
+    config.alpn_protocols = vec![b"http/1.1".to_vec()];
+    TlsAcceptor::from(Arc::new(config)).accept(stream).await.map(Either::Right)
+}
+
 async fn serve_connection(
     stream: TcpStream,
     sources: Sources,
@@ -84,11 +99,13 @@ async fn serve_connection(
     limits: Limits,
     _permit: OwnedSemaphorePermit,
 ) {
-    let remote = stream.peer_addr().ok();
+    let (Ok(remote), Ok(local)) = (stream.peer_addr(), stream.local_addr()) else { return };
+    let accepted =
+        cancel.run_until_cancelled(timeout(limits.header_timeout, accept_tls(stream, sources.tls.as_ref()))).await;
+    let Some(Ok(Ok(stream))) = accepted else { return };
+    let is_tls = matches!(stream, Either::Right(_));
     let service = service_fn(move |mut request: hyper::Request<_>| {
-        if let Some(remote) = remote {
-            request.extensions_mut().insert(BrowserCaller { address: remote.ip().to_canonical(), is_change: false });
-        }
+        request.extensions_mut().insert(BrowserCaller { remote, local, is_tls, is_change: false });
         let sources = sources.clone();
         async move { Ok::<_, Infallible>(reply::respond(request, &sources).await) }
     });

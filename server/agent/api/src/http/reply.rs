@@ -7,6 +7,7 @@ use hyper::{
     body::Incoming,
     header::{ACCEPT, ALLOW, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderValue, VARY},
 };
+use quorate_agent_tls::ApiTls;
 use tonic::body::Body;
 use tower::ServiceExt;
 
@@ -34,6 +35,8 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; c
 pub struct Sources {
     /// The host names that clients may use.
     pub allowed_hosts: AllowedHosts,
+    /// The certificates of the API, with which this port speaks TLS too.
+    pub tls: Option<ApiTls>,
     /// All metrics as OpenMetrics text.
     pub metrics: Arc<dyn Fn() -> String + Send + Sync>,
     /// Liveness check. The error says why the agent should be restarted.

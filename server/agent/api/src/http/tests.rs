@@ -43,6 +43,7 @@ async fn start(limits: Limits) -> TestServer {
         metrics: Arc::new(|| "quorate_up 1\n# EOF\n".into()),
         live: Arc::new(|| Ok(())),
         ready: Arc::new(move || if is_ready.load(Ordering::SeqCst) { Ok(()) } else { Err("forming a view".into()) }),
+        tls: None,
         discovery: None,
         page: Some(BoxCloneSyncService::new(service_fn(|request: Request<Body>| async move {
             Ok(Response::new(Body::new(format!("called {}", request.uri().path()))))

@@ -1,6 +1,7 @@
 //! `QuorumService`: whether this node has quorum, and who votes.
 
 mod force;
+mod form;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -13,9 +14,9 @@ use quorate_core::{
 };
 use quorate_proto::v1::{
     self, Bookmark, ExplainQuorumRequest, ExplainQuorumResponse, ForceNewClusterRequest, ForceNewClusterResponse,
-    GetQuorumRequest, GetQuorumResponse, ListVotersRequest, ListVotersResponse, SetVotersRequest, SetVotersResponse,
-    VoterMode, WatchQuorumRequest, WatchQuorumResponse, quorum_service_server::QuorumService,
-    watch_quorum_response::Message,
+    FormClusterRequest, FormClusterResponse, GetQuorumRequest, GetQuorumResponse, ListVotersRequest,
+    ListVotersResponse, SetVotersRequest, SetVotersResponse, VoterMode, WatchQuorumRequest, WatchQuorumResponse,
+    quorum_service_server::QuorumService, watch_quorum_response::Message,
 };
 use tokio::{sync::watch, time::timeout};
 use tonic::{Request, Response};
@@ -208,6 +209,10 @@ impl QuorumService for Handlers {
 
     async fn explain_quorum(&self, request: Request<ExplainQuorumRequest>) -> RpcResult<ExplainQuorumResponse> {
         Ok(Response::new(explain(&Caller::of(&request)?, request.into_inner()).await?))
+    }
+
+    async fn form_cluster(&self, request: Request<FormClusterRequest>) -> RpcResult<FormClusterResponse> {
+        Ok(Response::new(form::form(&Caller::of(&request)?).await?))
     }
 
     async fn force_new_cluster(&self, request: Request<ForceNewClusterRequest>) -> RpcResult<ForceNewClusterResponse> {

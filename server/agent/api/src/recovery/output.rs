@@ -6,6 +6,7 @@ use futures_util::future::try_join_all;
 use prost::Message as _;
 use quorate_agent_services::output::DEFAULT_LINES;
 use quorate_core::{
+    access::Need,
     request::{Obstacle, RequestError},
     types::{NodeName, ServiceName},
 };
@@ -33,6 +34,7 @@ impl RecoveryRpc {
         request: ReadServiceOutputRequest,
     ) -> Result<ReadServiceOutputResponse, ApiError> {
         let wait = self.check_output_request(&request)?;
+        self.0.require(Need::Output(request.service.clone()))?;
         let started = Instant::now();
         let mut response = self.collect_output(&request).await?;
         if response.next.is_empty() && response.silent_nodes.is_empty() {

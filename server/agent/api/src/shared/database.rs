@@ -107,7 +107,7 @@ impl Context {
         Ok(self.handle.cluster().is_none()
             && matches!(
                 self.handle.quorum().await?.lack,
-                Some(NoQuorumReason::Unformed { expected: 1.. } | NoQuorumReason::Transition)
+                Some(NoQuorumReason::Unformed { expected: 1.., .. } | NoQuorumReason::Transition)
             ))
     }
 

@@ -3,6 +3,7 @@
 use quorate_agent_runtime::driver::QuorumState;
 use quorate_core::{
     quorum::{NoQuorumReason, QuorumStatus},
+    settings::Forming,
     types::NodeName,
 };
 use quorate_proto::v1::{self, QuorumReason};
@@ -49,12 +50,17 @@ fn no_quorum_message(cause: Option<&NoQuorumReason>) -> v1::Quorum {
 fn describe_reason(lack: &NoQuorumReason) -> (QuorumReason, String) {
     match lack {
         NoQuorumReason::Leaving => (QuorumReason::Leaving, "this node is leaving the cluster".into()),
-        NoQuorumReason::Unformed { expected: 0 } => {
+        NoQuorumReason::Unformed { expected: 0, .. } => {
             let text = "the cluster was never formed, or this node has not reached it: check discovery.seeds and the network; only \
                         for a new cluster, set quorum.bootstrap_expect on all nodes to the number of nodes, and restart the agents";
             (QuorumReason::NotFormed, text.into())
         }
-        NoQuorumReason::Unformed { expected } => {
+        NoQuorumReason::Unformed { forming: Forming::Never, .. } => {
+            let text = "the cluster was never formed, or this node has not reached it: check discovery.seeds and the network; only \
+                        for a new cluster, run `quorate form` once";
+            (QuorumReason::NotFormed, text.into())
+        }
+        NoQuorumReason::Unformed { expected, .. } => {
             let text =
                 format!("the cluster was never formed: {expected} nodes that may vote must first be in one view");
             (QuorumReason::NotFormed, text)

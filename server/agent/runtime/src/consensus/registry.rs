@@ -39,6 +39,8 @@ impl RegistryReplica {
         wall: WallTime,
         author: Option<Author>,
     ) -> Vec<u8> {
+        // A registry from 0.4.0 lacks the evicted nodes, which must not end a later secret.
+        self.revoke(&database.rules.evictions);
         let text = change.kind.as_ref().and_then(summary);
         let apply =
             |kind| self.edit(|registry| registry::apply(registry, kind, is_evicted_in(&database.rules.evictions)));
@@ -52,8 +54,11 @@ impl RegistryReplica {
 
     /// Revokes evicted nodes, in the same entry of the log that records their eviction.
     pub fn revoke(&mut self, evictions: &Evictions) {
-        if !evictions.is_empty() && registry::mentions(&self.registry, is_evicted_in(evictions)) {
-            self.edit(|registry| registry::revoke(registry, is_evicted_in(evictions)));
+        let evicted: Vec<String> = evictions.names().iter().map(ToString::to_string).collect();
+        let is_known =
+            self.registry.evicted == evicted && !registry::mentions(&self.registry, is_evicted_in(evictions));
+        if self.registry.revision > 0 && !is_known {
+            self.edit(|registry| registry::revoke(registry, evicted));
         }
     }
 
@@ -88,7 +93,7 @@ fn summary(change: &Kind) -> Option<String> {
         Kind::Join(key) => format!("node {} admitted by invitation, key {}", key.node, hex(&key.fingerprint)),
         Kind::Enrol(key) => format!("node {} admitted as a member, key {}", key.node, hex(&key.fingerprint)),
         Kind::Rotate(new) => format!("CA {} made by node {}", new.generation, new.holder),
-        Kind::Share(_) => return None,
+        Kind::Share(_) | Kind::Secret(_) => return None,
     })
 }
 

@@ -188,6 +188,7 @@ async fn serve(state: Arc<Mutex<State>>, mut requests: mpsc::Receiver<Request>, 
         let mut state = state.lock().unwrap();
         match request {
             Request::Database { .. }
+            | Request::Form
             | Request::Refound { .. }
             | Request::Coordinate { .. }
             | Request::Register { .. }

@@ -85,6 +85,8 @@ pub(super) enum Request {
     Send { to: Option<NodeName>, request: requests::Request, reply: oneshot::Sender<Reply> },
     /// Get the database, if `is_usable` accepts this node's copy.
     Database { is_usable: fn(&Node) -> bool, reply: oneshot::Sender<Option<Database>> },
+    /// Form the cluster for the first time.
+    Form,
     /// Form the cluster anew.
     Refound { reply: oneshot::Sender<Result<Outcome, HandleError>> },
     /// Get the history of views after a cursor.
@@ -423,6 +425,14 @@ impl Handle {
     #[must_use]
     pub fn cluster(&self) -> Option<ClusterUid> {
         *self.cluster.borrow()
+    }
+
+    /// Has the node form a cluster, as soon as enough nodes without one have met.
+    ///
+    /// # Errors
+    /// [`HandleError`].
+    pub async fn form(&self) -> Result<(), HandleError> {
+        self.requests.send(Request::Form).await.map_err(|_| HandleError::Stopping)
     }
 
     /// Forms the cluster anew from this node's copy of the database.

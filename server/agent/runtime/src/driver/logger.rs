@@ -10,6 +10,7 @@ use quorate_core::{
     LogEvent, Publication,
     quorum::NoQuorumReason,
     recovery::{FailureKind, RecoveryUpdate},
+    settings::Forming,
     types::{Duration, NodeName, Voter},
     wire::{Refusal, UnitReport, UnitState},
 };
@@ -160,8 +161,13 @@ pub(super) fn write_publication(publication: &Publication) {
 fn describe_lack(lack: &NoQuorumReason) -> String {
     match lack {
         NoQuorumReason::Leaving => "Leaving: this node is leaving the cluster".to_owned(),
-        NoQuorumReason::Unformed { expected: 0 } => "Unformed: quorum.bootstrap_expect is not set".to_owned(),
-        NoQuorumReason::Unformed { expected } => format!("Unformed: waiting for {expected} nodes to form the cluster"),
+        NoQuorumReason::Unformed { expected: 0, .. } => "Unformed: waiting to join a cluster".to_owned(),
+        NoQuorumReason::Unformed { forming: Forming::Never, .. } => {
+            "Unformed: waiting to join a cluster, or for `quorate form`".to_owned()
+        }
+        NoQuorumReason::Unformed { expected, .. } => {
+            format!("Unformed: waiting for {expected} nodes to form the cluster")
+        }
         NoQuorumReason::Transition => "Transition: the members are agreeing on a new view".to_owned(),
         NoQuorumReason::Minority { missing, for_good } => {
             let names: Vec<_> = missing.iter().map(NodeName::as_str).collect();

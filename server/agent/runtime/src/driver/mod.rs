@@ -498,6 +498,7 @@ impl<T: Connections> Driver<T> {
             Request::Send { to, request, reply } => self.send_request(to, request, reply),
             Request::Database { is_usable, reply } if is_usable(&self.node) => self.consensus.copy_database(reply),
             Request::Database { reply, .. } => drop(reply.send(None)),
+            Request::Form => self.handle(Event::Command(Command::Form)),
             Request::Refound { reply } => self.start_command(reply, |caller_id| Command::Refound { caller_id }),
             Request::Distrust { reply } => drop(reply.send(self.node.distrust())),
             Request::History { cursor, reply } => drop(reply.send(self.event_log.list(cursor, self.node.history()))),

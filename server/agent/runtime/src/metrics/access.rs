@@ -55,7 +55,7 @@ impl AccessMetrics {
 
     /// Sets the metric of the access mode.
     pub fn mode(&self, current: AccessMode) {
-        for mode in [AccessMode::Open, AccessMode::Guarded, AccessMode::Enforced] {
+        for mode in [AccessMode::Open, AccessMode::Enforced] {
             self.access_mode.get_or_create(&[("mode", mode.to_string())]).set(i64::from(mode == current));
         }
     }

@@ -55,7 +55,7 @@ export const AccessRulesSchema: GenMessage<AccessRules> = /*@__PURE__*/
 export type Account = Message<"quorate.v1.Account"> & {
   /**
    * 1 to 64 letters, digits, ".", "_", "-" or "@". Callers without an account are "anonymous", whose rights everybody
-   * has. A service is "service:NAME", and has `see` and `use` unless the rules list this account.
+   * has. A service is "service:NAME", and has `see` and `use` for its own paths unless the rules list this account.
    *
    * @generated from field: string name = 1;
    */
@@ -303,7 +303,7 @@ export type GetCallerResponse = Message<"quorate.v1.GetCallerResponse"> & {
   mode: AccessMode;
 
   /**
-   * When the trial of that mode ends; unset without a trial.
+   * Never set: the mode does not change by itself.
    *
    * @generated from field: google.protobuf.Timestamp trial_end_time = 7;
    */
@@ -367,7 +367,7 @@ export type GetAccessResponse = Message<"quorate.v1.GetAccessResponse"> & {
   mode: AccessMode;
 
   /**
-   * When the trial ends; unset without a trial.
+   * Never set: the mode does not change by itself.
    *
    * @generated from field: google.protobuf.Timestamp trial_end_time = 4;
    */
@@ -535,7 +535,7 @@ export type SetAccessModeRequest = Message<"quorate.v1.SetAccessModeRequest"> & 
   mode: AccessMode;
 
   /**
-   * Length of the trial of ACCESS_MODE_ENFORCED: 1 s to 24 h; unset means 10 minutes.
+   * Ignored: the mode does not change by itself.
    *
    * @generated from field: google.protobuf.Duration trial = 2;
    */
@@ -577,7 +577,7 @@ export type SetAccessModeResponse = Message<"quorate.v1.SetAccessModeResponse"> 
   mode: AccessMode;
 
   /**
-   * When the trial ends; unset without a trial.
+   * Never set: the mode does not change by itself.
    *
    * @generated from field: google.protobuf.Timestamp trial_end_time = 4;
    */
@@ -1132,9 +1132,7 @@ export enum AccessMode {
   OPEN = 1,
 
   /**
-   * The rules decide about callers with an account. Other callers may do everything that needs neither `root` nor
-   * `define`. Local root and the agent's own user may do everything, and so may any client certificate while the rules
-   * have no account.
+   * Refused in requests. Where a cluster has stored it, agents enforce the rules.
    *
    * @generated from enum value: ACCESS_MODE_GUARDED = 2;
    */
@@ -1254,10 +1252,11 @@ export const AccessService: GenService<{
     output: typeof SetSpaceResponseSchema;
   },
   /**
-   * Changes the mode. ACCESS_MODE_ENFORCED starts on trial: the previous mode returns unless ConfirmAccessMode is
-   * called in time. Safe to retry.
+   * Changes the mode of the cluster. It counts only at agents with `access.mode = "open"`: all others enforce the rules.
+   * Safe to retry.
    *
-   * Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE (the caller would lose `root`), QUORUM_LOST, OUTCOME_UNKNOWN.
+   * Errors: BAD_REQUEST, CONFLICT, CLUSTER_STATE (the caller would lose `root`, or the answering agent would go on to
+   * enforce the rules), QUORUM_LOST, OUTCOME_UNKNOWN.
    *
    * @generated from rpc quorate.v1.AccessService.SetAccessMode
    */
@@ -1267,7 +1266,7 @@ export const AccessService: GenService<{
     output: typeof SetAccessModeResponseSchema;
   },
   /**
-   * Ends the trial and keeps ACCESS_MODE_ENFORCED. Safe to retry.
+   * Checks that the answering agent enforces the rules. Safe to retry.
    *
    * Errors: CLUSTER_STATE (the rules are not enforced), CONFLICT, QUORUM_LOST, OUTCOME_UNKNOWN.
    *

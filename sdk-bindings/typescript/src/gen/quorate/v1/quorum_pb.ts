@@ -17,7 +17,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file quorate/v1/quorum.proto.
  */
 export const file_quorate_v1_quorum: GenFile = /*@__PURE__*/
-  fileDesc("ChdxdW9yYXRlL3YxL3F1b3J1bS5wcm90bxIKcXVvcmF0ZS52MSL1AQoGUXVvcnVtEg8KB2dyYW50ZWQYASABKAgSDQoFZXBvY2gYAiABKAQSIwoHdmlld19pZBgDIAEoCzISLnF1b3JhdGUudjEuVmlld0lkEjEKDnZhbGlkX2R1cmF0aW9uGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEigKBnJlYXNvbhgFIAEoDjIYLnF1b3JhdGUudjEuUXVvcnVtUmVhc29uEgwKBHRleHQYBiABKAkSFgoObWlzc2luZ192b3RlcnMYByADKAkSDgoGaG9sZGVyGAggASgJEhMKC2NsdXN0ZXJfdWlkGAkgASgJIhIKEEdldFF1b3J1bVJlcXVlc3QiYwoRR2V0UXVvcnVtUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIiCgZxdW9ydW0YAiABKAsyEi5xdW9yYXRlLnYxLlF1b3J1bSIUChJXYXRjaFF1b3J1bVJlcXVlc3QinAEKE1dhdGNoUXVvcnVtUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIkCgZxdW9ydW0YAiABKAsyEi5xdW9yYXRlLnYxLlF1b3J1bUgAEigKCGJvb2ttYXJrGAMgASgLMhQucXVvcmF0ZS52MS5Cb29rbWFya0gAQgkKB21lc3NhZ2UiawoFVm90ZXISEQoJbm9kZV9uYW1lGAEgASgJEg8KB25vZGVfaWQYAiABKAkSDwoHcHJlc2VudBgDIAEoCBIOCgZsZWFkZXIYBCABKAgSDwoHd2l0bmVzcxgFIAEoCBIMCgR6b25lGAYgASgJIhMKEUxpc3RWb3RlcnNSZXF1ZXN0IsABChJMaXN0Vm90ZXJzUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIhCgZ2b3RlcnMYAiADKAsyES5xdW9yYXRlLnYxLlZvdGVyEiMKBG1vZGUYAyABKA4yFS5xdW9yYXRlLnYxLlZvdGVyTW9kZRIMCgRtb3N0GAQgASgNEhQKDHBpbm5lZF9uYW1lcxgFIAMoCRISCgpjb3B5X25hbWVzGAYgAygJIlsKEFNldFZvdGVyc1JlcXVlc3QSIwoEbW9kZRgBIAEoDjIVLnF1b3JhdGUudjEuVm90ZXJNb2RlEgwKBG1vc3QYAiABKA0SFAoMcGlubmVkX25hbWVzGAMgAygJIj8KEVNldFZvdGVyc1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXIiRAoURXhwbGFpblF1b3J1bVJlcXVlc3QSFQoNZmFpbGluZ19ub2RlcxgBIAMoCRIVCg1sZWF2aW5nX25vZGVzGAIgAygJIqUBChVFeHBsYWluUXVvcnVtUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIMCgRrZXB0GAIgASgIEg4KBnZvdGVycxgDIAMoCRITCgt2b3RlcnNfbGVmdBgEIAMoCRIOCgZuZWVkZWQYBSABKA0SDQoFc3BhcmUYBiABKA0SDgoGYWR2aWNlGAcgAygJIj4KFkZvcmNlTmV3Q2x1c3RlclJlcXVlc3QSEwoLY2x1c3Rlcl91aWQYASABKAkSDwoHZHJ5X3J1bhgCIAEoCCK6AQoXRm9yY2VOZXdDbHVzdGVyUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchITCgtjbHVzdGVyX3VpZBgCIAEoCRIPCgdtZW1iZXJzGAMgAygJEhMKC2xvc3Rfdm90ZXJzGAQgAygJEhQKDGNvbnNlcXVlbmNlcxgFIAMoCRIiCgZxdW9ydW0YBiABKAsyEi5xdW9yYXRlLnYxLlF1b3J1bSq7AQoMUXVvcnVtUmVhc29uEh0KGVFVT1JVTV9SRUFTT05fVU5TUEVDSUZJRUQQABIcChhRVU9SVU1fUkVBU09OX05PVF9GT1JNRUQQARIcChhRVU9SVU1fUkVBU09OX1RSQU5TSVRJT04QAhIaChZRVU9SVU1fUkVBU09OX01JTk9SSVRZEAMSGQoVUVVPUlVNX1JFQVNPTl9QRU5ESU5HEAQSGQoVUVVPUlVNX1JFQVNPTl9MRUFWSU5HEAUqUwoJVm90ZXJNb2RlEhoKFlZPVEVSX01PREVfVU5TUEVDSUZJRUQQABITCg9WT1RFUl9NT0RFX0FVVE8QARIVChFWT1RFUl9NT0RFX1BJTk5FRBACMpgECg1RdW9ydW1TZXJ2aWNlEk4KCUdldFF1b3J1bRIcLnF1b3JhdGUudjEuR2V0UXVvcnVtUmVxdWVzdBodLnF1b3JhdGUudjEuR2V0UXVvcnVtUmVzcG9uc2UiBOjgGAESVgoLV2F0Y2hRdW9ydW0SHi5xdW9yYXRlLnYxLldhdGNoUXVvcnVtUmVxdWVzdBofLnF1b3JhdGUudjEuV2F0Y2hRdW9ydW1SZXNwb25zZSIE6OAYATABElEKCkxpc3RWb3RlcnMSHS5xdW9yYXRlLnYxLkxpc3RWb3RlcnNSZXF1ZXN0Gh4ucXVvcmF0ZS52MS5MaXN0Vm90ZXJzUmVzcG9uc2UiBOjgGAMSTgoJU2V0Vm90ZXJzEhwucXVvcmF0ZS52MS5TZXRWb3RlcnNSZXF1ZXN0Gh0ucXVvcmF0ZS52MS5TZXRWb3RlcnNSZXNwb25zZSIE6OAYBRJaCg1FeHBsYWluUXVvcnVtEiAucXVvcmF0ZS52MS5FeHBsYWluUXVvcnVtUmVxdWVzdBohLnF1b3JhdGUudjEuRXhwbGFpblF1b3J1bVJlc3BvbnNlIgTo4BgDEmAKD0ZvcmNlTmV3Q2x1c3RlchIiLnF1b3JhdGUudjEuRm9yY2VOZXdDbHVzdGVyUmVxdWVzdBojLnF1b3JhdGUudjEuRm9yY2VOZXdDbHVzdGVyUmVzcG9uc2UiBOjgGAhCfgoNaW8ucXVvcmF0ZS52MUILUXVvcnVtUHJvdG9QAVowZ2l0aHViLmNvbS9xdW9yYXRlL3F1b3JhdGUvc2RrLWJpbmRpbmdzL2dvL3YxO3YxogIDUVJUqgIKUXVvcmF0ZS5WMcoCClF1b3JhdGVcVjHqAgtRdW9yYXRlOjpWMWIGcHJvdG8z", [file_google_protobuf_duration, file_quorate_v1_common, file_quorate_v1_membership, file_quorate_v1_rights]);
+  fileDesc("ChdxdW9yYXRlL3YxL3F1b3J1bS5wcm90bxIKcXVvcmF0ZS52MSL1AQoGUXVvcnVtEg8KB2dyYW50ZWQYASABKAgSDQoFZXBvY2gYAiABKAQSIwoHdmlld19pZBgDIAEoCzISLnF1b3JhdGUudjEuVmlld0lkEjEKDnZhbGlkX2R1cmF0aW9uGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEigKBnJlYXNvbhgFIAEoDjIYLnF1b3JhdGUudjEuUXVvcnVtUmVhc29uEgwKBHRleHQYBiABKAkSFgoObWlzc2luZ192b3RlcnMYByADKAkSDgoGaG9sZGVyGAggASgJEhMKC2NsdXN0ZXJfdWlkGAkgASgJIhIKEEdldFF1b3J1bVJlcXVlc3QiYwoRR2V0UXVvcnVtUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIiCgZxdW9ydW0YAiABKAsyEi5xdW9yYXRlLnYxLlF1b3J1bSIUChJXYXRjaFF1b3J1bVJlcXVlc3QinAEKE1dhdGNoUXVvcnVtUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIkCgZxdW9ydW0YAiABKAsyEi5xdW9yYXRlLnYxLlF1b3J1bUgAEigKCGJvb2ttYXJrGAMgASgLMhQucXVvcmF0ZS52MS5Cb29rbWFya0gAQgkKB21lc3NhZ2UiawoFVm90ZXISEQoJbm9kZV9uYW1lGAEgASgJEg8KB25vZGVfaWQYAiABKAkSDwoHcHJlc2VudBgDIAEoCBIOCgZsZWFkZXIYBCABKAgSDwoHd2l0bmVzcxgFIAEoCBIMCgR6b25lGAYgASgJIhMKEUxpc3RWb3RlcnNSZXF1ZXN0IsABChJMaXN0Vm90ZXJzUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIhCgZ2b3RlcnMYAiADKAsyES5xdW9yYXRlLnYxLlZvdGVyEiMKBG1vZGUYAyABKA4yFS5xdW9yYXRlLnYxLlZvdGVyTW9kZRIMCgRtb3N0GAQgASgNEhQKDHBpbm5lZF9uYW1lcxgFIAMoCRISCgpjb3B5X25hbWVzGAYgAygJIlsKEFNldFZvdGVyc1JlcXVlc3QSIwoEbW9kZRgBIAEoDjIVLnF1b3JhdGUudjEuVm90ZXJNb2RlEgwKBG1vc3QYAiABKA0SFAoMcGlubmVkX25hbWVzGAMgAygJIj8KEVNldFZvdGVyc1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXIiRAoURXhwbGFpblF1b3J1bVJlcXVlc3QSFQoNZmFpbGluZ19ub2RlcxgBIAMoCRIVCg1sZWF2aW5nX25vZGVzGAIgAygJIqUBChVFeHBsYWluUXVvcnVtUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIMCgRrZXB0GAIgASgIEg4KBnZvdGVycxgDIAMoCRITCgt2b3RlcnNfbGVmdBgEIAMoCRIOCgZuZWVkZWQYBSABKA0SDQoFc3BhcmUYBiABKA0SDgoGYWR2aWNlGAcgAygJIhQKEkZvcm1DbHVzdGVyUmVxdWVzdCJnChNGb3JtQ2x1c3RlclJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISEwoLY2x1c3Rlcl91aWQYAiABKAkSDwoHZXhpc3RlZBgDIAEoCCI+ChZGb3JjZU5ld0NsdXN0ZXJSZXF1ZXN0EhMKC2NsdXN0ZXJfdWlkGAEgASgJEg8KB2RyeV9ydW4YAiABKAgiugEKF0ZvcmNlTmV3Q2x1c3RlclJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISEwoLY2x1c3Rlcl91aWQYAiABKAkSDwoHbWVtYmVycxgDIAMoCRITCgtsb3N0X3ZvdGVycxgEIAMoCRIUCgxjb25zZXF1ZW5jZXMYBSADKAkSIgoGcXVvcnVtGAYgASgLMhIucXVvcmF0ZS52MS5RdW9ydW0quwEKDFF1b3J1bVJlYXNvbhIdChlRVU9SVU1fUkVBU09OX1VOU1BFQ0lGSUVEEAASHAoYUVVPUlVNX1JFQVNPTl9OT1RfRk9STUVEEAESHAoYUVVPUlVNX1JFQVNPTl9UUkFOU0lUSU9OEAISGgoWUVVPUlVNX1JFQVNPTl9NSU5PUklUWRADEhkKFVFVT1JVTV9SRUFTT05fUEVORElORxAEEhkKFVFVT1JVTV9SRUFTT05fTEVBVklORxAFKlMKCVZvdGVyTW9kZRIaChZWT1RFUl9NT0RFX1VOU1BFQ0lGSUVEEAASEwoPVk9URVJfTU9ERV9BVVRPEAESFQoRVk9URVJfTU9ERV9QSU5ORUQQAjLuBAoNUXVvcnVtU2VydmljZRJOCglHZXRRdW9ydW0SHC5xdW9yYXRlLnYxLkdldFF1b3J1bVJlcXVlc3QaHS5xdW9yYXRlLnYxLkdldFF1b3J1bVJlc3BvbnNlIgTo4BgBElYKC1dhdGNoUXVvcnVtEh4ucXVvcmF0ZS52MS5XYXRjaFF1b3J1bVJlcXVlc3QaHy5xdW9yYXRlLnYxLldhdGNoUXVvcnVtUmVzcG9uc2UiBOjgGAEwARJRCgpMaXN0Vm90ZXJzEh0ucXVvcmF0ZS52MS5MaXN0Vm90ZXJzUmVxdWVzdBoeLnF1b3JhdGUudjEuTGlzdFZvdGVyc1Jlc3BvbnNlIgTo4BgJEk4KCVNldFZvdGVycxIcLnF1b3JhdGUudjEuU2V0Vm90ZXJzUmVxdWVzdBodLnF1b3JhdGUudjEuU2V0Vm90ZXJzUmVzcG9uc2UiBOjgGAUSWgoNRXhwbGFpblF1b3J1bRIgLnF1b3JhdGUudjEuRXhwbGFpblF1b3J1bVJlcXVlc3QaIS5xdW9yYXRlLnYxLkV4cGxhaW5RdW9ydW1SZXNwb25zZSIE6OAYCRJUCgtGb3JtQ2x1c3RlchIeLnF1b3JhdGUudjEuRm9ybUNsdXN0ZXJSZXF1ZXN0Gh8ucXVvcmF0ZS52MS5Gb3JtQ2x1c3RlclJlc3BvbnNlIgTo4BgIEmAKD0ZvcmNlTmV3Q2x1c3RlchIiLnF1b3JhdGUudjEuRm9yY2VOZXdDbHVzdGVyUmVxdWVzdBojLnF1b3JhdGUudjEuRm9yY2VOZXdDbHVzdGVyUmVzcG9uc2UiBOjgGAhCfgoNaW8ucXVvcmF0ZS52MUILUXVvcnVtUHJvdG9QAVowZ2l0aHViLmNvbS9xdW9yYXRlL3F1b3JhdGUvc2RrLWJpbmRpbmdzL2dvL3YxO3YxogIDUVJUqgIKUXVvcmF0ZS5WMcoCClF1b3JhdGVcVjHqAgtRdW9yYXRlOjpWMWIGcHJvdG8z", [file_google_protobuf_duration, file_quorate_v1_common, file_quorate_v1_membership, file_quorate_v1_rights]);
 
 /**
  * Quorum status of a node.
@@ -478,6 +478,56 @@ export const ExplainQuorumResponseSchema: GenMessage<ExplainQuorumResponse> = /*
   messageDesc(file_quorate_v1_quorum, 11);
 
 /**
+ * Request message for FormCluster.
+ *
+ * @generated from message quorate.v1.FormClusterRequest
+ */
+export type FormClusterRequest = Message<"quorate.v1.FormClusterRequest"> & {
+};
+
+/**
+ * Describes the message quorate.v1.FormClusterRequest.
+ * Use `create(FormClusterRequestSchema)` to create a new message.
+ */
+export const FormClusterRequestSchema: GenMessage<FormClusterRequest> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_quorum, 12);
+
+/**
+ * Response message for FormCluster.
+ *
+ * @generated from message quorate.v1.FormClusterResponse
+ */
+export type FormClusterResponse = Message<"quorate.v1.FormClusterResponse"> & {
+  /**
+   * Cluster state that this response reflects.
+   *
+   * @generated from field: quorate.v1.ResponseHeader header = 1;
+   */
+  header?: ResponseHeader | undefined;
+
+  /**
+   * Identity of the cluster (a UUID).
+   *
+   * @generated from field: string cluster_uid = 2;
+   */
+  clusterUid: string;
+
+  /**
+   * True if the node had its cluster before the call.
+   *
+   * @generated from field: bool existed = 3;
+   */
+  existed: boolean;
+};
+
+/**
+ * Describes the message quorate.v1.FormClusterResponse.
+ * Use `create(FormClusterResponseSchema)` to create a new message.
+ */
+export const FormClusterResponseSchema: GenMessage<FormClusterResponse> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_quorum, 13);
+
+/**
  * Request message for ForceNewCluster.
  *
  * @generated from message quorate.v1.ForceNewClusterRequest
@@ -503,7 +553,7 @@ export type ForceNewClusterRequest = Message<"quorate.v1.ForceNewClusterRequest"
  * Use `create(ForceNewClusterRequestSchema)` to create a new message.
  */
 export const ForceNewClusterRequestSchema: GenMessage<ForceNewClusterRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_quorum, 12);
+  messageDesc(file_quorate_v1_quorum, 14);
 
 /**
  * Response message for ForceNewCluster.
@@ -559,7 +609,7 @@ export type ForceNewClusterResponse = Message<"quorate.v1.ForceNewClusterRespons
  * Use `create(ForceNewClusterResponseSchema)` to create a new message.
  */
 export const ForceNewClusterResponseSchema: GenMessage<ForceNewClusterResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_quorum, 13);
+  messageDesc(file_quorate_v1_quorum, 15);
 
 /**
  * Reason why a node has no quorum.
@@ -575,8 +625,7 @@ export enum QuorumReason {
   UNSPECIFIED = 0,
 
   /**
-   * The cluster was never formed, because too few nodes that may vote have met. `text` says how many are required. If
-   * `bootstrap_expect` is not set, the cluster will never form.
+   * The cluster was never formed, or this node has not reached it. `text` says what is missing.
    *
    * @generated from enum value: QUORUM_REASON_NOT_FORMED = 1;
    */
@@ -728,6 +777,22 @@ export const QuorumService: GenService<{
     methodKind: "unary";
     input: typeof ExplainQuorumRequestSchema;
     output: typeof ExplainQuorumResponseSchema;
+  },
+  /**
+   * Forms a new cluster, as soon as `quorum.bootstrap_expect` nodes that may vote are in the view of the answering node,
+   * and none of them has a cluster. Changes nothing if this node has one. Machines that were set up with
+   * `quorated init` do not need this call.
+   *
+   * Blocks for at most 10 s, until the node has a cluster. Safe to retry. Errors: CLUSTER_STATE with the state
+   * "not_configured" if this node only joins clusters, or "unformed" if the time is over. The request then stands until
+   * the agent stops.
+   *
+   * @generated from rpc quorate.v1.QuorumService.FormCluster
+   */
+  formCluster: {
+    methodKind: "unary";
+    input: typeof FormClusterRequestSchema;
+    output: typeof FormClusterResponseSchema;
   },
   /**
    * Forms a new cluster from the answering node's copy of the cluster database. Use it only after a disaster: when most

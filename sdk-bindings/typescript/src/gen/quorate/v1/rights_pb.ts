@@ -13,7 +13,7 @@ import { file_google_protobuf_descriptor } from "@bufbuild/protobuf/wkt";
  * Describes the file quorate/v1/rights.proto.
  */
 export const file_quorate_v1_rights: GenFile = /*@__PURE__*/
-  fileDesc("ChdxdW9yYXRlL3YxL3JpZ2h0cy5wcm90bxIKcXVvcmF0ZS52MSqwAQoFUmlnaHQSFQoRUklHSFRfVU5TUEVDSUZJRUQQABIQCgxSSUdIVF9BTllPTkUQARIQCgxSSUdIVF9IT0xERVIQAhINCglSSUdIVF9TRUUQAxINCglSSUdIVF9VU0UQBBIRCg1SSUdIVF9PUEVSQVRFEAUSGQoVUklHSFRfT1BFUkFURV9TRVJWSUNFEAYSEAoMUklHSFRfREVGSU5FEAcSDgoKUklHSFRfUk9PVBAIOloKDnJlcXVpcmVkX3JpZ2h0Eh4uZ29vZ2xlLnByb3RvYnVmLk1ldGhvZE9wdGlvbnMYjYwDIAEoDjIRLnF1b3JhdGUudjEuUmlnaHRSDXJlcXVpcmVkUmlnaHRCfgoNaW8ucXVvcmF0ZS52MUILUmlnaHRzUHJvdG9QAVowZ2l0aHViLmNvbS9xdW9yYXRlL3F1b3JhdGUvc2RrLWJpbmRpbmdzL2dvL3YxO3YxogIDUVJUqgIKUXVvcmF0ZS5WMcoCClF1b3JhdGVcVjHqAgtRdW9yYXRlOjpWMWIGcHJvdG8z", [file_google_protobuf_descriptor]);
+  fileDesc("ChdxdW9yYXRlL3YxL3JpZ2h0cy5wcm90bxIKcXVvcmF0ZS52MSrDAQoFUmlnaHQSFQoRUklHSFRfVU5TUEVDSUZJRUQQABIQCgxSSUdIVF9BTllPTkUQARIQCgxSSUdIVF9IT0xERVIQAhINCglSSUdIVF9TRUUQAxINCglSSUdIVF9VU0UQBBIRCg1SSUdIVF9PUEVSQVRFEAUSGQoVUklHSFRfT1BFUkFURV9TRVJWSUNFEAYSEAoMUklHSFRfREVGSU5FEAcSDgoKUklHSFRfUk9PVBAIEhEKDVJJR0hUX01FTUJFUlMQCTpaCg5yZXF1aXJlZF9yaWdodBIeLmdvb2dsZS5wcm90b2J1Zi5NZXRob2RPcHRpb25zGI2MAyABKA4yES5xdW9yYXRlLnYxLlJpZ2h0Ug1yZXF1aXJlZFJpZ2h0Qn4KDWlvLnF1b3JhdGUudjFCC1JpZ2h0c1Byb3RvUAFaMGdpdGh1Yi5jb20vcXVvcmF0ZS9xdW9yYXRlL3Nkay1iaW5kaW5ncy9nby92MTt2MaICA1FSVKoCClF1b3JhdGUuVjHKAgpRdW9yYXRlXFYx6gILUXVvcmF0ZTo6VjFiBnByb3RvMw", [file_google_protobuf_descriptor]);
 
 /**
  * Right that a method requires of its caller. A method that names paths also needs access to their spaces.
@@ -83,6 +83,13 @@ export enum Right {
    * @generated from enum value: RIGHT_ROOT = 8;
    */
   ROOT = 8,
+
+  /**
+   * The right `see`, unless the caller is on the agent's machine. The method only reads who is a member, or who votes.
+   *
+   * @generated from enum value: RIGHT_MEMBERS = 9;
+   */
+  MEMBERS = 9,
 }
 
 /**
