@@ -68,7 +68,7 @@ fencing_test_confirmation_is_refused_while_the_node_is_connected() {
     await test -e "$R/$node.exit"
     TIMING=${TIMING/--damping-min=1s --damping-max=2s/--damping-min=30s --damping-max=30s} start_agent $node
   done
-  await has_members 3
+  form_cluster
   stuck_resource "failover = 'manual'"
   cable n3 down
   await stage_is n3 blocked

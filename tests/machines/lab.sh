@@ -124,7 +124,7 @@ use_default_timeouts() { touch "$R/default-timeouts"; }
 agent_command() {
   [ ! -e "$R/default-timeouts" ] || local TIMING=
   echo "$(command -v quorated) --node-name $1 --data-dir $R/$1 --peer-listen 10.0.0.${1#n}:7100 --bootstrap-expect 3" \
-    --seed=10.0.0.{1,2,3}:7100 --http-listen 127.0.0.1:7200 "$TIMING"
+    --peer-tls-authority cluster --peer-tls-secret-file "$R/cluster-secret" --seed=10.0.0.{1,2,3}:7100 --http-listen 127.0.0.1:7200 "$TIMING"
 }
 start_agent() {
   rm -f "$R/$1.exit"
@@ -137,6 +137,7 @@ wire() {
   ip addr add 10.0.0.254/24 dev switch
   mkfifo "$R/power" "$R"/n{1,2,3}.watchdog
   touch "$R/trace" "$R/power-cuts"
+  (umask 077 && head -c 32 /dev/urandom | base64 >"$R/cluster-secret")
   for node in n1 n2 n3; do
     ip netns add $node
     ip link add $node master switch up type veth peer name eth0 netns $node
@@ -152,9 +153,14 @@ q() { quorate --endpoint "unix:$R/${AT:-n1}/api.sock" "$@"; }
 # is FILTER ARGUMENT...: succeeds if a jq filter holds for the output of the CLI.
 is() { q -o json "${@:2}" | jq -cn "input | if $1 then empty else halt_error end"; }
 has_members() { is ".recovery.nodes | length == $1" recovery; }
+# Makes a cluster of the three new agents.
+form_cluster() {
+  await q form
+  await has_members 3
+}
 start_cluster() {
   for node in n1 n2 n3; do power $node on; done
-  await has_members 3
+  form_cluster
 }
 apply() { q service apply - --yes --wait=90s; }
 # runs_on SERVICE PATTERN

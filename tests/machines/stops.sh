@@ -98,10 +98,13 @@ boot_with_systemd() {
   await pgrep -P $!
   pgrep -P $! >"$R/$1.init"
 }
+start_cluster_with_systemd() {
+  for node in n1 n2 n3; do boot_with_systemd $node; done
+  form_cluster
+}
 
 test_systemd_shuts_a_machine_down_in_order() {
-  for node in n1 n2 n3; do boot_with_systemd $node; done
-  await has_members 3
+  start_cluster_with_systemd
   apply <<<"groups.g = ['data', 'db']
     services.data = { systemd = 'data.service', stop_timeout = '2m', placement.preferred = ['n3', 'n2'] }
     services.db = { $(daemon db 2) }"
@@ -116,8 +119,7 @@ test_systemd_shuts_a_machine_down_in_order() {
 test_systemd_unmounts_a_resource_only_after_its_dependent() {
   mkdir "$R/n3.units"
   printf '%s\n' '[Unit]' DefaultDependencies=no {Requires,After}={shutdown,umount}.target >"$R/n3.units/off.target"
-  for node in n1 n2 n3; do boot_with_systemd $node; done
-  await has_members 3
+  start_cluster_with_systemd
   apply <<<"groups.g = ['fs', 'db']
     services.fs = { ocf = { agent = 'heartbeat:Filesystem', parameters = { device = 'none', directory = '$R/my-data', fstype = 'tmpfs' } }, $ON_N3 }
     services.db.command = ['sh', '-c', 'trap : TERM; sleep 1d; trap \"\" TERM; sleep 2; mountpoint $R/my-data >>$R/trace']"
@@ -131,8 +133,7 @@ test_systemd_unmounts_a_resource_only_after_its_dependent() {
 failed_stop_command_is_no_proof() {
   local definitions
   definitions=$(cat)
-  for node in n1 n2 n3; do boot_with_systemd $node; done
-  await has_members 3
+  start_cluster_with_systemd
   apply <<<"$definitions"
   "${@:2}"
   on n3 touch /run/busy
@@ -161,8 +162,7 @@ services_test_running_unit_learns_that_its_group_requires_fencing() {
 }
 
 services_test_unit_that_has_failed_before_its_probe_is_not_released() {
-  for node in n1 n2 n3; do boot_with_systemd $node; done
-  await has_members 3
+  start_cluster_with_systemd
   await on n2 systemctl start volume
   on n2 touch /run/busy /run/broken
   not on n2 systemctl restart volume
@@ -181,7 +181,7 @@ services_test_stop_command_that_is_killed_is_no_proof_and_a_cleanup_may_finish()
     printf '%s\n' '[Service]' 'ExecStart=sleep 1d' 'ExecStop=sleep 1d' "ExecStopPost=sh -c 'sleep .3; touch /run/clean'" >"$R/$node.units/slow.service"
     boot_with_systemd $node
   done
-  await has_members 3
+  form_cluster
   for name in slow hung; do
     apply <<<"services.$name = { systemd = '$name.service', fencing = 'required', stop_timeout = '5s', $ON_N3 }"
   done
@@ -193,8 +193,7 @@ services_test_stop_command_that_is_killed_is_no_proof_and_a_cleanup_may_finish()
 }
 
 test_lazy_unmount_is_no_stop() {
-  for node in n1 n2 n3; do boot_with_systemd $node; done
-  await has_members 3
+  start_cluster_with_systemd
   apply <<<"services.m = { systemd = 'run-store.mount', fencing = 'required', placement.preferred = ['n3'] }"
   echo LazyUnmount=yes >>"$R/n3.units/run-store.mount"
   on n3 systemctl daemon-reload
@@ -203,8 +202,7 @@ test_lazy_unmount_is_no_stop() {
 }
 
 services_test_probe_of_a_unit_needs_the_bus() {
-  for node in n1 n2 n3; do boot_with_systemd $node; done
-  await has_members 3
+  start_cluster_with_systemd
   await on n2 systemctl start volume
   on n2 systemctl stop dbus.socket dbus.service
   q service apply - --yes <<<"services.volume = { systemd = 'volume.service', fencing = 'required', placement.preferred = ['n3'] }"
@@ -213,8 +211,7 @@ services_test_probe_of_a_unit_needs_the_bus() {
 }
 
 services_test_failed_stop_command_of_a_daemon_is_no_proof_unless_it_has_crashed() {
-  for node in n1 n2 n3; do boot_with_systemd $node; done
-  await has_members 3
+  start_cluster_with_systemd
   exits 0 'kills its unit after 10 s' apply <<<"services.store = { systemd = 'store.service', fencing = 'required', placement.preferred = ['n3'] }"
   on n3 systemctl kill --signal KILL store
   await says 'store/0 failed on n3, and restarts' q history
@@ -226,8 +223,7 @@ services_test_failed_stop_command_of_a_daemon_is_no_proof_unless_it_has_crashed(
 }
 
 test_parts_of_a_unit_end_before_it_starts_elsewhere() {
-  for node in n1 n2 n3; do boot_with_systemd $node; done
-  await has_members 3
+  start_cluster_with_systemd
   exits 10 'loose.target would start data.service' apply <<<"services.loose = { systemd = 'loose.target', fencing = 'required' }"
   says 'both use the device /dev/shared' q service apply - --dry-run <<<"services.a = { systemd = 'run-lazy.mount', fencing = 'required' }
     services.b.ocf = { agent = 'heartbeat:Filesystem', parameters = { device = '/dev/shared', directory = '/mnt', fstype = 'ext4' } }"
@@ -242,8 +238,7 @@ test_parts_of_a_unit_end_before_it_starts_elsewhere() {
 }
 
 services_test_connections_of_a_socket_end_after_a_reload() {
-  for node in n1 n2 n3; do boot_with_systemd $node; done
-  await has_members 3
+  start_cluster_with_systemd
   apply <<<"services.door = { systemd = 'door.socket', fencing = 'required', placement.preferred = ['n3'] }"
   exec 7<>/dev/tcp/10.0.0.3/9999
   await on n3 pgrep -fx 'sleep 7007'
@@ -253,8 +248,7 @@ services_test_connections_of_a_socket_end_after_a_reload() {
 }
 
 services_test_unit_that_has_started_in_part_is_not_released() {
-  for node in n1 n2 n3; do boot_with_systemd $node; done
-  await has_members 3
+  start_cluster_with_systemd
   q service apply - --yes <<<"services.steps = { systemd = 'steps.service', fencing = 'required', placement.preferred = ['n3', 'n2'] }"
   await on n3 test -e /run/steps
   on n2 touch /run/broken
@@ -267,8 +261,7 @@ services_test_unit_that_has_started_in_part_is_not_released() {
 }
 
 test_mount_of_a_target_is_probed_and_monitored() {
-  for node in n1 n2 n3; do boot_with_systemd $node; done
-  await has_members 3
+  start_cluster_with_systemd
   await on n1 systemctl start run-store.mount
   apply <<<"services.store = { systemd = 'store.target', fencing = 'required', health.interval = '1s', placement.preferred = ['n3'] }"
   runs_on store n1
@@ -277,8 +270,7 @@ test_mount_of_a_target_is_probed_and_monitored() {
 }
 
 services_test_unit_without_its_file_is_not_released() {
-  for node in n1 n2 n3; do boot_with_systemd $node; done
-  await has_members 3
+  start_cluster_with_systemd
   apply <<<"services.volume = { systemd = 'volume.service', fencing = 'required', placement.preferred = ['n3'] }"
   mv "$R/n3.units/volume.service" "$R"
   on n3 systemctl daemon-reload

@@ -211,8 +211,7 @@ test_file_system_stays_with_its_user_after_a_lazy_unmount() {
 
 fencing_test_file_system_stays_with_a_bind_mount_of_its_unit() {
   make_disk
-  for node in n1 n2 n3; do boot_with_systemd $node; done
-  await has_members 3
+  start_cluster_with_systemd
   for node in n1 n2 n3; do
     on $node mknod "$loop" b "$(stat -c %Hr "$loop")" "$(stat -c %Lr "$loop")"
     printf '%s\n' '[Mount]' "What=$loop" Where=/run/disk Type=ext4 >"$R/$node.units/run-disk.mount"
