@@ -25,9 +25,12 @@ IS_REAL = "QUORATE_TEST_REAL_TIMEOUTS" in os.environ
 IDLE = 60 if IS_REAL else 8
 """Seconds after which both proxies have cut a silent call."""
 DIRECT = "10.0.0.1:7401"
+KEY = Path(os.environ["QUORATE_KEY_FILE"]).read_text().strip()
+GRPCURL = ("grpcurl", "-cacert", os.environ["QUORATE_TLS_CA"], "-H", f"authorization: Bearer {KEY}")
 SDK_LOCK = """
-import sys, quorate
-with quorate.Client([sys.argv[1]]) as client, client.open_session() as session, session.lock(sys.argv[2]):
+import os, sys, quorate
+options = quorate.ClientOptions([sys.argv[1]], tls=quorate.TlsOptions(os.environ["QUORATE_TLS_CA"]))
+with quorate.Client(options) as client, client.open_session() as session, session.lock(sys.argv[2]):
     pass
 """
 
@@ -99,7 +102,7 @@ class Proxy:
 
     def stream(self, name: str, method: str) -> Program:
         """Starts a call through it whose requests are still to be sent."""
-        return Program(f"{self.name}: {name}", "grpcurl", "-plaintext", "-d", "@", self.address, f"quorate.v1.{method}")
+        return Program(f"{self.name}: {name}", *GRPCURL, "-d", "@", self.address, f"quorate.v1.{method}")
 
     def call(self, name: str, method: str, request: object) -> Program:
         """Starts a call with one request through it."""
@@ -111,7 +114,7 @@ class Proxy:
 
     def answering_node(self) -> str | None:
         """Returns the agent that answers the next call, if one does."""
-        command = ["grpcurl", "-plaintext", "-max-time", "3", self.address, "quorate.v1.QuorumService/GetQuorum"]
+        command = [*GRPCURL, "-max-time", "3", self.address, "quorate.v1.QuorumService/GetQuorum"]
         answer = subprocess.run(command, capture_output=True, check=False)
         return None if answer.returncode else str(json.loads(answer.stdout)["header"]["nodeName"])
 
@@ -142,7 +145,7 @@ def shorten_nginx(text: str) -> str:
 
 def direct(method: str, request: object) -> str:
     """Calls an agent without a proxy, and returns the response."""
-    command = ["grpcurl", "-plaintext", "-max-time", "30", "-d", json.dumps(request), DIRECT, f"quorate.v1.{method}"]
+    command = [*GRPCURL, "-max-time", "30", "-d", json.dumps(request), DIRECT, f"quorate.v1.{method}"]
     return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout
 
 
@@ -252,6 +255,12 @@ def uses(proxy: Proxy, node: str) -> bool:
     return proxy.answering_node() == node
 
 
+def refuse_stranger(proxy: Proxy) -> None:
+    """Checks that a client without a key gets no right from the proxy."""
+    command = ("env", "-u", "QUORATE_KEY_FILE", "quorate", "--endpoint", proxy.address, "members")
+    Program(f"{proxy.name}: client without a key", *command).prints("ACCESS_DENIED")
+
+
 def follow_readiness(proxies: list[Proxy]) -> None:
     """Checks that streams leave an agent that is cut off, that calls avoid it, and that calls work without quorum."""
     watches = [watch_at(proxy, "n3") for proxy in proxies]
@@ -274,7 +283,7 @@ def main() -> None:
         start("nginx", "/etc/nginx/nginx.conf", 7399, shorten_nginx, "nginx", "-g", "daemon off;", "-c"),
     ]
     with ThreadPoolExecutor() as threads:
-        for check in (outlive_idle_timeout, carry_large_stream):
+        for check in (refuse_stranger, outlive_idle_timeout, carry_large_stream):
             list(threads.map(check, proxies))
     follow_readiness(proxies)
 
