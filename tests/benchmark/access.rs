@@ -17,7 +17,7 @@ const LOCKS_PER_ROUND: usize = 150;
 const PATH: &str = "team0/jobs/lock";
 
 pub(crate) async fn measure(plan: &Plan, machine: &Machine) -> Result<String> {
-    let cluster = quorate_tests::Plan::new(3).with_quorum().start();
+    let cluster = quorate_tests::Plan::new(3).flags(&["--access-mode=open"]).with_quorum().start();
     cluster.quorum_all().await;
     let agent = cluster.agent(&cluster.primary().await);
     let root = Client::connect([agent.socket()]).await?;

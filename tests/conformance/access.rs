@@ -27,8 +27,7 @@ pub struct EnforcedRules {
 }
 
 impl EnforcedRules {
-    /// Applies the rules through an agent, creates the keys, and enforces the rules. The mode is never confirmed:
-    /// `trial: None` means the default of 10 minutes before it reverts, which outlasts a scenario.
+    /// Applies the rules through an agent, and creates the keys.
     pub async fn new(endpoint: &str, Rules { mut accounts, spaces }: Rules) -> Result<Self> {
         let channel = Channel::from_shared(format!("http://{endpoint}"))?.connect().await?;
         let mut this = Self { service: AccessServiceClient::new(channel), keys: BTreeMap::new() };
@@ -43,8 +42,6 @@ impl EnforcedRules {
             let request = v1::CreateAccessKeyRequest { account: account.clone(), ttl: None };
             this.keys.insert(account, this.service.create_access_key(request).await?.into_inner());
         }
-        let request = this.as_root(v1::SetAccessModeRequest { mode: v1::AccessMode::Enforced.into(), trial: None })?;
-        this.service.set_access_mode(request).await?;
         Ok(this)
     }
 

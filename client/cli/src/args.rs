@@ -48,8 +48,8 @@ pub use self::coordination::{
 pub use self::events::EventKindArg;
 pub use self::events::{EventsArgs, HistoryArgs};
 use self::examples::{
-    BACKUP_EXAMPLES, EVENTS_EXAMPLES, EVICT_EXAMPLES, EXIT_CODES, FORCE_EXAMPLES, HISTORY_EXAMPLES, LEAVE_EXAMPLES,
-    QUORUM_EXAMPLES, RESTORE_EXAMPLES, STATUS_EXAMPLES, VOTERS_EXAMPLES,
+    BACKUP_EXAMPLES, EVENTS_EXAMPLES, EVICT_EXAMPLES, EXIT_CODES, FORCE_EXAMPLES, FORM_EXAMPLES, HISTORY_EXAMPLES,
+    LEAVE_EXAMPLES, QUORUM_EXAMPLES, RESTORE_EXAMPLES, STATUS_EXAMPLES, VOTERS_EXAMPLES,
 };
 use self::fencing::FENCE_EXAMPLES;
 pub use self::fencing::FenceAction;
@@ -234,6 +234,7 @@ pub enum Command {
     #[command(after_help = RESTORE_EXAMPLES)]
     Restore(RestoreArgs),
     /// Form a new cluster, once; machines that `quorated init` has set up do that by themselves
+    #[command(after_help = FORM_EXAMPLES)]
     Form,
     /// After a disaster: form a new cluster from the data of one voter
     #[command(after_help = FORCE_EXAMPLES)]

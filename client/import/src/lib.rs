@@ -25,6 +25,8 @@ pub use self::report::{Entry, Inactive, Outcome, Report};
 
 /// Maximum size of an input in bytes.
 pub const MAX_INPUT_BYTES: usize = 32 * 1024 * 1024;
+/// The file in `/etc/quorate` with the secret by which the nodes admit each other. The caller makes it.
+pub const SECRET_FILE: &str = "secret";
 
 /// An input file.
 #[derive(Clone, Copy)]

@@ -6,15 +6,12 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use toml::Value;
-use uuid::Uuid;
 
-use crate::File;
 use crate::model::{Cluster, Count, Device, Kind, MAX_LIST_LEN, Node, Parameters, Service, Target, ranking};
+use crate::{File, SECRET_FILE};
 
 /// The folder in which the nodes get the files of `secrets/`.
 const SECRETS_FOLDER: &str = "/etc/quorate/secrets";
-/// The file with the secret by which the nodes admit each other.
-const SECRET_FILE: &str = "secret";
 /// The port of link 0. Each link has its own, since several may listen on all addresses.
 const FIRST_PORT: u16 = 7501;
 const MAX_SEEDS: usize = 64;
@@ -78,9 +75,6 @@ pub fn files(cluster: &Cluster, has_services: bool) -> Vec<File> {
     let file = |path: String, text: String| File { path, text };
     let mut files: Vec<_> =
         cluster.nodes.iter().map(|node| file(format!("nodes/{}.toml", node.name), agent(cluster, node))).collect();
-    if !cluster.nodes.is_empty() {
-        files.push(file(SECRET_FILE.to_owned(), format!("{}{}\n", Uuid::new_v4().simple(), Uuid::new_v4().simple())));
-    }
     if has_services {
         let head = "# Read report.txt first. Apply with `quorate service apply services.toml`.\n".to_owned();
         let text = cluster.services.iter().fold(head, |text, from| text + &service(cluster, from));

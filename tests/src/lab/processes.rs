@@ -19,7 +19,7 @@ impl Lab {
     ///
     /// # Panics
     /// When the namespace cannot be entered.
-    pub(crate) fn spawn_on(&self, node: usize, work: impl FnOnce() + Send + 'static) -> JoinHandle<()> {
+    pub fn spawn_on(&self, node: usize, work: impl FnOnce() + Send + 'static) -> JoinHandle<()> {
         spawn_in(&self.namespace(node), work)
     }
 

@@ -22,7 +22,7 @@ mod as_root {
         let before = changes().await;
         let by_admin = format!("by admin (key:{}) from 127.0.0.1 at n1", &secret[3..15]);
         assert_eq!(before.matches(&by_admin).count(), 2, "{before}");
-        assert!(before.contains("mode enforced confirmed\n    by root (os:root) from socket at n1"), "{before}");
+        assert!(before.contains("others nothing\n    by root (os:root) from socket at n1"), "{before}");
 
         let refusals = EventWatchOptions::new().kinds([v1::EventKind::Refusal]);
         let mut events = admin.watch_events(refusals.clone()).unwrap();

@@ -135,16 +135,12 @@ async fn service_reaches_an_agent_that_asks_for_client_certificates() {
 }
 
 #[tokio::test]
-async fn backup_is_private_and_status_shows_a_trial_of_rules() {
+async fn backup_is_private() {
     let cluster = form(Plan::new(1).with_quorum()).await;
     let n1 = cluster.agent("n1");
     let (cli, file) = (Cli::new([n1.socket()]), n1.spec().log.with_extension("backup"));
     cli.stdout(&["backup", file.to_str().unwrap()]).await;
     assert_eq!(file.metadata().unwrap().mode() & 0o777, 0o600);
-    assert!(cli.json(&["status"]).await["access_trial_end_time"].is_null());
-    apply(n1, RULES).await;
-    cli.stdout(&["access", "enforce"]).await;
-    assert!(cli.json(&["status"]).await["access_trial_end_time"].is_string());
 }
 
 #[tokio::test]

@@ -5,7 +5,6 @@ use quorate_tests::{
     Plan,
     etcd::{Etcd, under, with_listeners},
     wait_until,
-    web::http,
 };
 use tonic::Status;
 
@@ -18,7 +17,7 @@ fn assert_error<T: std::fmt::Debug>(result: Result<T, Status>, text: &str) {
 
 #[tokio::test]
 async fn a2_a15_keys_leases_and_watches_follow_the_rules() {
-    let cluster = form(with_listeners(Plan::new(1).with_quorum())).await;
+    let cluster = form(with_listeners(Plan::new(1).with_quorum().flags(&["--access-mode=open"]))).await;
     let (agent, anonymous) = (cluster.agent("n1"), Etcd::at(cluster.agent("n1")));
     let authenticate = async |password: &str| {
         let request = pb::AuthenticateRequest { name: "any".into(), password: password.into() };
@@ -31,12 +30,12 @@ async fn a2_a15_keys_leases_and_watches_follow_the_rules() {
     let old_lease = anonymous.grant(3600).await.unwrap();
     anonymous.put("/secret/old", b"", old_lease).await.unwrap();
     let rules = format!("{RULES}accounts.writer.may = [\"use\"]\nspaces.\"etcd/secret\".owner = \"alice\"\n");
+    let rules = powerless_user() + &rules;
     apply(agent, &rules).await;
     enforce(&root(agent)).await;
     assert_error(authenticate("old password").await, "authentication failed, invalid user ID or password");
-    assert_error(anonymous.put("/a", b"", 0).await, "user name is empty");
+    assert_error(anonymous.put("/a", b"", 0).await, "permission denied");
     assert_error(anonymous.clone().with("token", "qk.1.2").put("/a", b"", 0).await, "invalid auth token");
-    assert!(http(agent.http(), "GET /discovery/members", &[]).await.contains("403 Forbidden"));
     let alice = anonymous.clone().with("token", &authenticate(&new_key(agent, "alice").await).await.unwrap());
     let bob = anonymous.clone().with("authorization", &new_key(agent, "bob").await);
 

@@ -31,8 +31,7 @@ async fn certificate_matches_by_san_or_key_but_not_common_name() {
     let cluster = form(plan).await;
     let (n1, hash) = (cluster.agent("n1"), String::from_utf8(made.stdout).unwrap());
     let shows = format!("['dns:reader', 'uri:spiffe://prod/reader', 'sha256:{hash}']");
-    apply(n1, &format!("accounts.reader = {{ shows = {shows}, may = ['see'] }}")).await;
-    enforce(&root(n1)).await;
+    apply(n1, &format!("{}accounts.reader = {{ shows = {shows}, may = ['see'] }}", powerless_user())).await;
     let made = |name: &str| {
         TlsOptions::new(certificates.ca())
             .certificate(folder.path().join(format!("{name}.pem")), folder.path().join(format!("{name}.key")))
@@ -41,7 +40,7 @@ async fn certificate_matches_by_san_or_key_but_not_common_name() {
     for tls in [certificates.client("reader"), made("uri"), made("pinned")] {
         assert_reader(client_with(tls)).await;
     }
-    denied(client_with(made("cn")).view().await);
+    denied(client_with(made("cn")).agent().await);
 }
 
 #[tokio::test]

@@ -6,6 +6,7 @@ mod etcd;
 mod identities;
 mod limits;
 mod modes;
+mod ports;
 mod services;
 mod sites;
 mod spaces;

@@ -1,37 +1,16 @@
-//! Tests of the access modes: from `open` to `enforced`, and back.
+//! Tests of the access modes: the default rights, and from `open` to `enforced` and back.
 
 use std::{collections::BTreeSet, time::Duration};
 
-use prost::Message;
 use quorate::{
     Client, Reason, SessionOptions,
     v1::{self, AccessMode},
 };
-use quorate_tests::{Cli, Plan, wait_until, web::grpc_web};
+use quorate_tests::{Cli, Plan, wait_until};
 
 use crate::access::support::*;
 
-#[tokio::test]
-async fn a1_a_caller_without_rights_is_refused_by_every_method() {
-    let cluster = enforced_cluster(1, "").await;
-    let schema = prost_types::FileDescriptorSet::decode(quorate_proto::FILE_DESCRIPTOR_SET).unwrap();
-    let mut allowed = BTreeSet::new();
-    for service in schema.file.iter().filter(|file| file.package() == "quorate.v1").flat_map(|file| &file.service) {
-        // WatchQuorum is allowed, and never ends.
-        for method in service.method.iter().map(|method| method.name()).filter(|name| *name != "WatchQuorum") {
-            let path = format!("quorate.v1.{}/{method}", service.name());
-            let response = grpc_web(cluster.agent("n1").api(), &path, &[("Host", "localhost")], &[]).await;
-            if response.status() != Some(tonic::Code::PermissionDenied as u32) {
-                allowed.insert(method);
-            }
-        }
-    }
-    let need_a_session = ["CloseSession", "KeepAlive", "LeaveBarrier", "ReleaseLock", "Resign", "UnbindName"];
-    assert_eq!(
-        allowed,
-        need_a_session.into_iter().chain(["GetCaller", "GetQuorum", "RenewCertificate", "StreamCalls"]).collect()
-    );
-}
+const OPEN: &str = "--access-mode=open";
 
 /// The SDK sends these calls on one stream, as long as none fails.
 #[tokio::test]
@@ -77,11 +56,11 @@ async fn refused_calls(clients: &[(&str, Client)]) -> BTreeSet<(String, String)>
 
 #[tokio::test]
 async fn a3_a4_open_mode_allows_and_reports_what_enforced_refuses() {
-    let cluster = form(Plan::new(3).with_quorum()).await;
+    let cluster = form(Plan::new(3).with_quorum().flags(&[OPEN])).await;
     let [n1, n2, n3] = ["n1", "n2", "n3"].map(|name| cluster.agent(name));
-    apply(n1, RULES).await;
+    apply(n1, &(powerless_user() + RULES)).await;
     let clients =
-        [("alice", client(n1, "alice").await), ("bob", client(n2, "bob").await), ("anonymous", n3.client().clone())];
+        [("alice", client(n1, "alice").await), ("bob", client(n2, "bob").await), ("user", n3.client().clone())];
     assert_eq!(refused_calls(&clients).await, BTreeSet::new());
     let report = root(n1).access_report().await.unwrap().refused.into_iter();
     let reported: BTreeSet<_> = report.map(|calls| (calls.caller.unwrap().account, calls.method)).collect();
@@ -89,7 +68,7 @@ async fn a3_a4_open_mode_allows_and_reports_what_enforced_refuses() {
     for (_, client) in &clients {
         wait_until("the agent enforces", async || client.caller().await.unwrap().mode() == AccessMode::Enforced).await;
     }
-    assert_eq!((refused_calls(&clients).await, reported.len()), (reported.clone(), 10));
+    assert_eq!((refused_calls(&clients).await, reported.len()), (reported.clone(), 9));
 
     apply(n1, &Cli::new([n1.socket()]).stdout(&["access", "report", "--as-rules"]).await).await;
     let remaining: BTreeSet<_> =
@@ -100,10 +79,10 @@ async fn a3_a4_open_mode_allows_and_reports_what_enforced_refuses() {
 
 #[tokio::test]
 async fn a5_nobody_locks_themselves_out() {
-    let cluster = form(Plan::new(1).with_quorum()).await;
+    let cluster = form(Plan::new(1).with_quorum().flags(&[OPEN])).await;
     let n1 = cluster.agent("n1");
     let before = root(n1).backup().await.unwrap();
-    apply(n1, RULES).await;
+    apply(n1, &(powerless_user() + RULES)).await;
     assert_fails(n1.client().set_access_mode(AccessMode::Enforced, None).await, Reason::ClusterState);
     let admin = client(n1, "admin").await;
     enforce(&admin).await;
@@ -119,22 +98,20 @@ async fn a5_nobody_locks_themselves_out() {
 }
 
 #[tokio::test]
-async fn a_trial_ends_although_the_leader_that_started_it_is_gone() {
-    let mut cluster = form(Plan::new(3).with_quorum()).await;
-    let leader = cluster.primary().await;
-    root(cluster.agent(&leader)).set_access_mode(AccessMode::Enforced, Some(Duration::from_secs(2))).await.unwrap();
-    cluster.agent_mut(&leader).sigkill();
-    let other = root(cluster.agent(cluster.others(&leader)[0]));
-    wait_until("the trial ends", async || {
-        other.access().await.is_ok_and(|now| (now.revision, now.mode()) == (2, AccessMode::Open))
-    })
-    .await;
-    assert_fails(other.confirm_access_mode().await, Reason::ClusterState);
+async fn a19_no_call_opens_an_agent_that_is_not_configured_so() {
+    let cluster = form(Plan::new(1).with_quorum()).await;
+    let root = root(cluster.agent("n1"));
+    assert!(
+        assert_fails(root.set_access_mode(AccessMode::Open, None).await, Reason::ClusterState).contains("access.mode")
+    );
+    assert_fails(root.set_access_mode(AccessMode::Guarded, None).await, Reason::BadRequest);
+    let enforced = root.set_access_mode(AccessMode::Enforced, Some(Duration::from_secs(1))).await.unwrap();
+    assert_eq!((enforced.mode(), enforced.trial_end_time), (AccessMode::Enforced, None));
 }
 
 #[tokio::test]
-async fn a15_guarded_mode_limits_key_to_rights_of_its_account() {
-    let cluster = form(Plan::new(1).with_quorum().flags(&["--access-mode=guarded"])).await;
+async fn a15_a_key_has_only_the_rights_of_its_account() {
+    let cluster = form(Plan::new(1).with_quorum()).await;
     let n1 = cluster.agent("n1");
     apply(n1, &format!("{RULES}accounts.monitor.may = ['see']")).await;
     client(n1, "alice").await.put_value("secret/a", "1").await.unwrap();
@@ -153,18 +130,23 @@ async fn a15_guarded_mode_limits_key_to_rights_of_its_account() {
 mod as_root {
     use super::*;
 
+    /// Runs the commands that the refusal of a write names, and then writes.
     #[tokio::test]
-    async fn guarded_checks_only_calls_that_need_root_or_define() {
-        let cluster = form(Plan::new(1).with_quorum().flags(&["--access-mode=guarded"])).await;
+    async fn a19_the_command_in_a_refusal_grants_the_right() {
+        let cluster = enforced_cluster(1, RULES).await;
         let n1 = cluster.agent("n1");
-        n1.client().set_access_mode(AccessMode::Open, None).await.unwrap();
-        with_key(n1, "the-token-of-a-proxy").backup().await.unwrap();
-        as_nobody(n1.api(), async |client| {
-            assert_eq!(refused_calls(&[("", client.clone())]).await, BTreeSet::new());
-            denied(client.backup().await);
-            assert!(denied(client.apply_services(<_>::default()).await).contains("at that member's own agent"));
-            denied(client.values("_quorate/").await);
-        })
-        .await;
+        for path in ["a", "secret/a"] {
+            let (sender, refusal) = std::sync::mpsc::channel();
+            as_nobody(n1.api(), async move |client| sender.send(denied(client.put_value(path, "1").await)).unwrap())
+                .await;
+            let refusal = refusal.recv().unwrap();
+            for command in refusal.split("sudo quorate ").skip(1) {
+                let words = command.split(' ').take_while(|word| !word.starts_with(['&', '(']));
+                Cli::new([n1.socket()]).stdout(&words.collect::<Vec<_>>()).await;
+            }
+            as_nobody(n1.api(), async move |client| drop(client.put_value(path, "1").await.expect(&refusal))).await;
+        }
+        Cli::new([n1.socket()]).stdout(&["access", "revoke", "os:nobody", "use"]).await;
+        as_nobody(n1.api(), async |client| drop(denied(client.put_value("a", "2").await))).await;
     }
 }

@@ -67,12 +67,20 @@ async fn a12_a13_define_is_bound_to_user_and_service_has_own_account() {
     let web_client = with_key(n1, key);
     web_client.put_value("web/a", "1").await.unwrap();
     assert!(denied(web_client.put_value("db/a", "1").await).contains("service:web"));
+    web_client.put_value("services/web/a", "1").await.unwrap();
+    root(n1).put_value("common", "1").await.unwrap();
+    assert!(denied(web_client.value("common").await).contains("grant service:web see use"));
+    assert!(!format!("{:?}", web_client.values("").await.unwrap()).contains("common"));
+    denied(web_client.service_output(v1::ReadServiceOutputRequest { service: "db".into(), ..<_>::default() }).await);
 
     denied(dev.stop_service("system").await);
     denied(dev.drain_node("n1", "").await);
     denied(dev.maintain(<_>::default()).await);
     dev.stop_service("web").await.unwrap();
-    wait_until("the key ends with the service", async || web_client.view().await.is_err()).await;
+    wait_until("the key ends with the service", async || {
+        web_client.caller().await.unwrap().caller.unwrap().account != "service:web"
+    })
+    .await;
 }
 
 #[tokio::test]

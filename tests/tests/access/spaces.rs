@@ -30,7 +30,7 @@ async fn populate(client: &Client, prefix: &str) -> quorate::Session {
 
 #[tokio::test]
 async fn a2_no_list_or_watch_reveals_hidden_paths() {
-    let cluster = enforced_cluster(4, &format!("{RULES}accounts.anonymous.may = ['see']")).await;
+    let cluster = enforced_cluster(4, &format!("{RULES}{}accounts.user.may = ['see']", powerless_user())).await;
     let alice = client(cluster.agent("n1"), "alice").await;
     let holder = populate(&alice, "secret/old").await;
     for name in ["n2", "n4"] {

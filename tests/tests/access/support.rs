@@ -14,6 +14,11 @@ accounts.bob.may = ["see", "use"]
 spaces.secret.owner = "alice"
 "#;
 
+/// Returns a rule that gives the user of the tests an account without rights. On a socket it still has all.
+pub fn powerless_user() -> String {
+    format!("accounts.user.shows = ['os:{}']\n", rustix::process::geteuid().as_raw())
+}
+
 /// A cluster with quorum, whose folders other users can pass through.
 pub async fn form(mut plan: Plan) -> Cluster {
     fs::set_permissions(plan.specs()[0].data.parent().unwrap(), fs::Permissions::from_mode(0o711)).unwrap();
@@ -26,13 +31,11 @@ pub async fn enforced_cluster(size: usize, rules: &str) -> Cluster {
     plan.specs().iter_mut().skip(3).for_each(|spec| spec.flags.push("--vote=never".into()));
     let cluster = form(plan).await;
     apply(cluster.agent("n1"), rules).await;
-    enforce(&root(cluster.agent("n1"))).await;
     cluster
 }
 
 pub async fn enforce(root: &Client) {
     root.set_access_mode(v1::AccessMode::Enforced, None).await.unwrap();
-    root.confirm_access_mode().await.unwrap();
 }
 
 pub async fn apply(agent: &Agent, rules: &str) {

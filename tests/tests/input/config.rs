@@ -84,6 +84,7 @@ async fn agent_starts_without_http_port_or_second_network() {
     let third = cluster.add("x1", |spec| {
         spec.http.clone_from(&http);
         spec.peers.push(("storage".to_owned(), "192.0.2.1:7501".to_owned()));
+        spec.flags.push("--peer-insecure-plain-text=on".into());
     });
     third.wait_for_log(&["WARN", "http.listen", "as soon as the address is free"]).await;
     third.wait_for_log(&["WARN", "this machine has no address 192.0.2.1 yet", "storage"]).await;

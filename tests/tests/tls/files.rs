@@ -27,10 +27,10 @@ fn path_str(path: &Path) -> &str {
 /// Enforces [`ACCOUNTS`]. Returns the bearer secret of an access key of `monitor`.
 async fn enforce(agent: &Agent) -> String {
     let (cli, file) = (Cli::new([agent.socket()]), agent.spec().log.with_extension("rules"));
-    fs::write(&file, ACCOUNTS).unwrap();
-    for args in [&["apply", "--yes", path_str(&file)][..], &["enforce"], &["confirm"]] {
-        cli.stdout(&[&["access"], args].concat()).await;
-    }
+    // Without an account, the user of the tests may do everything.
+    fs::write(&file, format!("{ACCOUNTS}\naccounts.user.shows = ['os:{}']", rustix::process::geteuid().as_raw()))
+        .unwrap();
+    cli.stdout(&["access", "apply", "--yes", path_str(&file)]).await;
     cli.stdout(&["access", "key", "create", "monitor"]).await.trim().to_owned()
 }
 
@@ -39,7 +39,7 @@ fn options(agent: &Agent, tls: TlsOptions) -> ClientOptions {
 }
 
 async fn is_served(options: ClientOptions) -> bool {
-    Client::new(options).unwrap().view().await.is_ok()
+    Client::new(options).unwrap().agent().await.is_ok()
 }
 
 #[tokio::test]

@@ -6,4 +6,5 @@ mod damage;
 mod files;
 mod modes;
 mod peers;
+mod secret;
 mod support;

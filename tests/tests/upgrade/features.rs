@@ -46,7 +46,7 @@ async fn g2_g3_disabled_features_start_with_the_upgrade_of_the_last_member() {
     // Only what needs a feature is refused meanwhile.
     let at_upgraded = cluster.agent(&upgraded).client().clone();
     at_upgraded.put_value("a", "2").await.unwrap();
-    let error = at_upgraded.set_access_mode(v1::AccessMode::Guarded, None).await.unwrap_err();
+    let error = at_upgraded.set_access_mode(v1::AccessMode::Enforced, None).await.unwrap_err();
     assert_eq!(error.reason(), Some(&Reason::ClusterState));
     assert!(error.to_string().contains(&format!("'{leader}' does not support access-rules")), "{error}");
     assert!(cli(&cluster).stdout(&["upgrade"]).await.contains(&format!("not supported by {leader}")));

@@ -2,6 +2,7 @@
 //! them.
 
 mod command;
+mod defaults;
 mod features;
 mod load;
 mod releases;

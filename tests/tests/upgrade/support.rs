@@ -50,7 +50,10 @@ pub fn client(cluster: &Cluster) -> Client {
 /// Installs a program on one node, restarts its agent, and waits until all have quorum.
 pub async fn switch_program(cluster: &mut Cluster, cli: &Cli, node: &str, program: &Path) {
     cluster.agent_mut(node).spec_mut().install(program);
-    cli.stdout(&[&UPGRADE_ARGS[..], &["--wait=40s", node]].concat()).await;
+    // The plan lists every service without an account. The CLI of the previous release has no such check.
+    let has_check = cli.stdout(&["upgrade", "--help"]).await.contains("--accept-lockout");
+    let risks: &[&str] = if has_check { &["--accept-lockout"] } else { &[] };
+    cli.stdout(&[&UPGRADE_ARGS[..], &["--wait=40s", node], risks].concat()).await;
     assert_eq!(running_program(cluster, node), program.canonicalize().unwrap());
     cluster.quorum_all().await;
 }

@@ -97,6 +97,14 @@ Examples:
   quorate restore quorate.backup --dry-run
   quorate restore quorate.backup --yes";
 
+pub(super) const FORM_EXAMPLES: &str = "\
+Start the agents, and run this at one of them. It forms the cluster as soon as quorum.bootstrap_expect
+new nodes have met. Never run it to repair a node that has lost its disk: that node joins by itself.
+
+Examples:
+  quorate form
+  quorate --at eu form             a cluster of clusters";
+
 pub(super) const FORCE_EXAMPLES: &str = "\
 Only for disasters: most voters are lost for good, and nothing else can bring quorum back. Without
 --cluster-uid, the command only shows what would happen. Give exactly one endpoint, that of a

@@ -5,8 +5,9 @@ use std::io::{self, Read, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use quorate_import::{Entry, File, Import, Inactive, Input, MAX_INPUT_BYTES, Outcome};
+use quorate_import::{Entry, File, Import, Inactive, Input, MAX_INPUT_BYTES, Outcome, SECRET_FILE};
 use serde_json::json;
+use uuid::Uuid;
 
 use crate::args::ImportArgs;
 use crate::failure::Failure;
@@ -44,8 +45,12 @@ pub fn run(mut out: Output, args: &ImportArgs) -> Result<(), Failure> {
         return Err(unusable(&args.out, "give a new or empty folder, since the import overwrites nothing"));
     }
     let [corosync, cib] = paths.map(|path| path.map(Source::read).transpose());
-    let import = quorate_import::import(corosync?.as_ref().map(Source::input), cib?.as_ref().map(Source::input))
+    let mut import = quorate_import::import(corosync?.as_ref().map(Source::input), cib?.as_ref().map(Source::input))
         .map_err(|error| Failure::Usage(error.to_string()))?;
+    if args.corosync.is_some() {
+        let text = format!("{}{}\n", Uuid::new_v4().simple(), Uuid::new_v4().simple());
+        import.files.push(File { path: SECRET_FILE.to_owned(), text });
+    }
     for file in &import.files {
         let path = args.out.join(&file.path);
         write(&path, file).map_err(|error| unusable(&path, format!("{error}; the output is incomplete")))?;

@@ -26,8 +26,10 @@ pub(super) async fn find(app: &App, services: &[v1::DefinedService]) -> Result<V
     let is_enforced = access.mode() == v1::AccessMode::Enforced;
     // The account root without a key is the agent's own user.
     let owner = caller.caller.filter(|caller| caller.account == "root").unwrap_or_default().credential;
-    let mut obstacles = if is_enforced { Vec::new() } else { refused_callers(&report, &owner) };
-    obstacles.extend(confined_services(&Rules::from(access.rules.unwrap_or_default()), services));
+    let rules = Rules::from(access.rules.unwrap_or_default());
+    let mut obstacles =
+        if is_enforced { Vec::from_iter(trusted_proxies(&rules)) } else { refused_callers(&report, &owner) };
+    obstacles.extend(confined_services(&rules, services));
     Ok(obstacles.into_iter().map(|text| format!("{text} {ACCEPT}")).collect())
 }
 
@@ -58,6 +60,13 @@ fn refused_callers(report: &v1::GetAccessReportResponse, owner: &str) -> Vec<Str
     let gaps = report.silent_nodes.iter().map(|node| format!("{node} has not reported its callers"));
     let truncated = report.truncated.then(|| "there are too many kinds of callers to list them all".to_owned());
     lacks.into_iter().map(describe).chain(gaps).chain(truncated).collect()
+}
+
+/// Under enforced rules of 0.4.0, root had no rights over TCP.
+fn trusted_proxies(rules: &Rules) -> Option<String> {
+    let text = "root and the agent's user would get all rights over TCP, and so would the clients of a proxy that runs as one of \
+                them: to prevent that, give these users accounts, as with `quorate access grant os:root see`";
+    ["os:root", "os:0"].iter().all(|user| rules.account_of(user).is_none()).then(|| text.to_owned())
 }
 
 /// Agents of 0.4.0 do not record which paths a service uses.

@@ -28,7 +28,7 @@ pub fn whoami(response: &v1::GetCallerResponse) -> Value {
 
 /// Output of the commands that change the access mode.
 pub fn mode(revision: u64, mode: i32) -> Value {
-    json!({ "revision": revision, "mode": enum_name::<v1::AccessMode>(mode) })
+    json!({ "revision": revision, "mode": enum_name::<v1::AccessMode>(mode), "trial_end_time": null })
 }
 
 /// `access`, `access rules` and `access key list`.

@@ -28,7 +28,7 @@ objects! {
         maintenance: Vec<MaintenanceScope> = list(health.maintenance()),
         /// The clusters of clusters above, the nearest first.
         above: Vec<LevelSummary> = health.levels.clone(),
-
+        access_trial_end_time: Option<String> = None,
         roles: Vec<Role> = list(&health.roles()),
     }
 }

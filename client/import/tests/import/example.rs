@@ -79,13 +79,13 @@ fn quorum_without_a_majority_is_refused() {
 }
 
 #[test]
-fn encrypted_cluster_stays_encrypted() {
-    let import = from_corosync(COROSYNC.replace("version: 2", "crypto_cipher: aes256")).unwrap();
-    assert_eq!(value(&import, "nodes/n2.toml", "tls.peer.authority"), r#""cluster""#);
-    assert_eq!(
-        ["nodes/n1.toml", "nodes/n2.toml"].map(|file| value(&import, file, "quorum.bootstrap_expect")),
-        ["1", ""]
-    );
+fn nodes_speak_tls_whatever_corosync_did() {
+    for line in ["version: 2", "crypto_cipher: aes256", "secauth: off"] {
+        let import = from_corosync(COROSYNC.replace("version: 2", line)).unwrap();
+        for key in ["tls.peer.authority", "tls.api.authority"] {
+            assert_eq!(value(&import, "nodes/n2.toml", key), r#""cluster""#, "{line}");
+        }
+    }
 }
 
 #[test]

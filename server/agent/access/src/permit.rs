@@ -69,7 +69,7 @@ impl Permit {
             method.is_for_operators() || is_for_upper_level && is_enforced && method.right == v1::Right::Use;
         let is_stale = bypasses_logs && !gate.rules.refresh().await && is_enforced;
         // The key may be in rules that have not arrived yet.
-        let has_rules = !is_stale && gate.rules.current(0).await.is_ok();
+        let has_rules = gate.rules.current(0).await.is_ok();
         let Authentication { credentials, bad_key, has_other_token, lacks_tls, key_is_certificate } =
             identity::authenticate(&gate, headers, extensions).await;
         if lacks_tls {
@@ -78,7 +78,8 @@ impl Permit {
         // An agent without quorum may have missed a new key. The client must try another agent, not give up.
         let is_unsure = bad_key == Some(KeyError::Unknown) && gate.handle.epoch() == 0;
         let rules = gate.rules.get();
-        if is_unsure || !has_rules && !rules.identify(&credentials, wall()).is_ok_and(|subject| subject.superuser) {
+        let is_owner = || rules.identify(&credentials, wall()).is_ok_and(|subject| subject.superuser);
+        if is_unsure || !has_rules && !credentials.is_superuser() || is_stale && !is_owner() {
             return Err(AccessError::NoRules);
         }
         let (subject, decision) = (Subject::default(), Decision::Allowed);

@@ -88,6 +88,9 @@ dns_servers = ["127.0.0.1:8600"]
 interval = "30s"
 [discovery.multicast]
 interface = "10.0.0.1"
+[tls.peer]
+authority = "cluster"
+secret_file = "/etc/quorate/secret"
 [timing]
 heartbeat = "50ms"
 detect_timeout = "1s 500ms"
@@ -110,6 +113,7 @@ ca = "/etc/quorate/sites.pem"
 zone = "north"
 [above.above]
 cluster = "world"
+tls.peer.insecure_plain_text = "on"
 [[above.above.network]]
 listen = "10.0.0.1:7801"
 "#;
@@ -285,7 +289,10 @@ fn every_flag_reaches_its_key() {
         "--api-tls-certificate=/a.pem",
         "--api-tls-key=/a.key",
         "--api-tls-client-ca=/clients.pem",
+        "--peer-insecure-plain-text=on",
+        "--access-mode=open",
         "--bootstrap-expect=5",
+        "--unsafe-form-at-start=on",
         "--vote=witness",
         "--lease=450ms",
         "--voter-grace=2m",
@@ -369,6 +376,7 @@ interval = "11s"
 certificate = "/p.pem"
 key = "/p.key"
 ca = "/ca.pem"
+insecure_plain_text = "on"
 
 [tls.api]
 certificate = "/a.pem"
@@ -377,6 +385,7 @@ client_ca = "/clients.pem"
 
 [quorum]
 bootstrap_expect = 5
+unsafe_form_at_start = "on"
 vote = "witness"
 lease = "450ms"
 voter_grace = "2m"
@@ -434,7 +443,8 @@ format = "json"
 fn flag_without_network_name_applies_to_the_only_network() {
     let dir = tempfile::tempdir().unwrap();
     let path = write_file(dir.path(), "[[network]]\nname = \"lan\"\nlisten = \"10.0.0.1:7501\"\n");
-    let config = load_flags(&["--config", &path, "--peer-listen", "10.0.0.2:7501"]).unwrap();
+    let config =
+        load_flags(&["--config", &path, "--peer-listen", "10.0.0.2:7501", "--peer-tls-authority=cluster"]).unwrap();
     assert_eq!((config.networks.len(), config.networks[0].name.as_str()), (1, "lan"));
     assert_eq!(config.networks[0].advertise.as_str(), "10.0.0.2:7501");
     let two = ["--peer-listen", "a=10.0.0.1:1", "--peer-listen", "b=10.0.0.1:2", "--peer-advertise", "10.0.0.1"];
@@ -566,4 +576,31 @@ fn nodes_have_one_source_of_certificates_and_a_mode_needs_one() {
         ("[tls.peer]\nauthority = \"cluster\"\nca = \"/ca\"", "must not be set"),
         ("[above]\ncluster = \"eu\"\n[above.tls.peer]\nauthority = \"cluster\"", "needs certificates from files"),
     ]);
+}
+
+#[test]
+fn a20_plain_text_outside_loopback_needs_a_key_that_says_insecure() {
+    let exposed = "network = [{ listen = '10.0.0.1:7501' }]\n";
+    let site = "above = { cluster = 'eu', network = [{ listen = '10.0.0.1:7701' }] }\n";
+    let (own, insecure) = ("tls.peer.authority = 'cluster'\n", "tls.peer.insecure_plain_text = 'on'\n");
+    let moving = format!("{exposed}{own}tls.peer.mode = 'prefer'\n");
+    for text in [exposed, &moving, &format!("{site}{own}"), &format!("{site}{insecure}")] {
+        assert!(error_text(text).contains("strangers could join"), "{text}");
+    }
+    for text in [format!("{exposed}{own}"), format!("{exposed}{insecure}"), moving + insecure] {
+        load_text(&text).expect(&text);
+    }
+}
+
+#[test]
+fn q8_a_configuration_alone_forms_a_cluster_only_on_loopback() {
+    let forms = |more: &str| {
+        let config =
+            load_text(&format!("tls.peer.authority = 'cluster'\nquorum.bootstrap_expect = 1\n{more}")).expect(more);
+        let identity = Identity { name: config.node_name.clone(), id: NodeId::default(), boot: Boot::default() };
+        config.settings(identity).forming == quorate_core::settings::Forming::Allowed
+    };
+    let (exposed, tunnelled) = ("network = [{ listen = '10.0.0.1:7501' }]\n", "network = [{ advertise = '10.0.0.1' }]");
+    let risky = format!("{exposed}quorum.unsafe_form_at_start = 'on'");
+    assert_eq!(["", exposed, tunnelled, &risky].map(forms), [true, false, false, true]);
 }

@@ -96,3 +96,89 @@ impl ClusterSecret {
         [&[SERIAL_MARK], &proof.as_ref()[..PROOF_BYTES]].concat()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use std::sync::Arc;
+
+    use quorate_proto::store::v1::{Registry, registry_change::Kind};
+    use quorate_tls::Fault;
+    use tempfile::TempDir;
+
+    use super::*;
+    use crate::{Credentials, registry};
+
+    fn node(name: &str, secret: &str) -> (Credentials, TempDir) {
+        let folder = tempfile::tempdir().unwrap();
+        let credentials = Credentials::load(folder.path(), Some(ClusterSecret::new(secret))).unwrap();
+        credentials.ensure_key(name).unwrap();
+        (credentials, folder)
+    }
+
+    fn check(node: &Credentials, chain: &[CertificateDer<'_>]) -> Result<(), Fault> {
+        node.check(&chain[0], &chain[1..]).map_err(|error| Fault::of(&error))
+    }
+
+    #[test]
+    fn a20_a_voucher_counts_only_for_its_secret_its_name_and_its_key() {
+        let [(n1, _), (n2, _), (stranger, _)] = [node("n1", "ours"), node("n2", "ours"), node("n2", "other")];
+        let [voucher, foreign] = [n2, stranger].map(|node| node.shown().unwrap().cert[0].clone());
+        assert_eq!(check(&n1, std::slice::from_ref(&voucher)), Ok(()));
+        assert_eq!(check(&n1, std::slice::from_ref(&foreign)), Err(Fault::UnknownIssuer));
+        assert_eq!(check(&n1, &[foreign, voucher]), Err(Fault::UnknownIssuer), "the voucher of another key");
+        let key = x509::new_key().unwrap();
+        let renamed = x509::self_signed(&key, "n3", |fingerprint| ClusterSecret::new("ours").serial("n2", fingerprint));
+        assert_eq!(check(&n1, &[renamed.unwrap().into()]), Err(Fault::UnknownIssuer));
+    }
+
+    #[test]
+    fn a11_each_further_eviction_ends_the_recorded_secrets_for_good() {
+        let mut registry = Registry { revision: 1, ..Registry::default() };
+        let record = |registry: &mut Registry, text| {
+            registry::apply(registry, Kind::Secret(ClusterSecret::new(text).id()), |_| false).unwrap();
+        };
+        let admits = |registry: &Registry, text| {
+            let [(member, _), (new, _)] = [node("n1", text), node("n9", text)];
+            member.update_registry(Arc::new(registry.clone()));
+            check(&member, &new.shown().unwrap().cert).is_ok()
+        };
+        record(&mut registry, "first");
+        assert!(admits(&registry, "first"));
+        registry::revoke(&mut registry, vec!["n3".into()]);
+        record(&mut registry, "first");
+        record(&mut registry, "second");
+        registry::revoke(&mut registry, vec!["n3".into()]);
+        registry::revoke(&mut registry, Vec::new());
+        assert_eq!(["first", "second"].map(|text| admits(&registry, text)), [false, true]);
+        registry::revoke(&mut registry, vec!["n3".into()]);
+        assert!(!admits(&registry, "second"));
+    }
+
+    #[tokio::test]
+    async fn a11_a_peer_that_only_the_secret_has_admitted_must_go_when_it_ends() {
+        let [(member, _), (peer, _)] = [node("n1", "ours"), node("n9", "ours")];
+        let voucher = peer.shown().unwrap().cert[0].clone();
+        let is_refused =
+            async || tokio::select! { biased; () = member.until_refused(&voucher) => true, () = async {} => false };
+        assert!(!is_refused().await);
+        let mut registry = Registry::default();
+        registry::apply(&mut registry, Kind::Secret(ClusterSecret::new("ours").id()), |_| false).unwrap();
+        registry::revoke(&mut registry, vec!["n3".into()]);
+        member.update_registry(Arc::new(registry));
+        assert!(is_refused().await);
+    }
+
+    #[test]
+    fn a_secret_is_the_same_however_it_was_saved() {
+        let (text, read) = (generate(), |bytes: &[u8]| read_text(bytes, Path::new("file")).ok());
+        let wide: Vec<u8> = format!("\u{feff}{text}\r\n").encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for saved in [text.as_bytes(), format!("\u{feff} {text}\r\n\n").as_bytes(), &wide] {
+            assert_eq!(read(saved).as_ref(), Some(&text));
+        }
+        for wrong in [String::new(), "changeme".into(), format!("{text}\n{text}"), text.repeat(100)] {
+            assert_eq!(read(wrong.as_bytes()), None, "{wrong}");
+        }
+    }
+}

@@ -148,7 +148,8 @@ impl AccessState {
             Need::Key => false,
             // A client may get an account after it opened its session, so a session of `anonymous` matches, too.
             Need::Session(secret) => {
-                [&*subject.account, ANONYMOUS].iter().any(|name| bind_secret(*secret, name) == *secret)
+                subject.superuser
+                    || [&*subject.account, ANONYMOUS].iter().any(|name| bind_secret(*secret, name) == *secret)
             }
             _ if self.is_root(subject) => true,
             Need::Right(right) => self.has_right(subject, right),

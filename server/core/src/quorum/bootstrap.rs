@@ -234,7 +234,7 @@ mod tests {
         database::{Applied, ChangeKind},
         quorum::consensus::{Fact, State},
         settings::Settings,
-        types::{Boot, Epoch, Grant, Incarnation, Instant, Member, NodeName, ViewId, VoterSets, WallTime},
+        types::{Boot, Epoch, Grant, Incarnation, Instant, Member, NodeName, Profile, ViewId, VoterSets, WallTime},
         wire::Payload,
     };
 
@@ -251,6 +251,41 @@ mod tests {
         let members: Vec<_> =
             (1..=size).map(|number| Member { identity: node(number), since: id.incarnation }).collect();
         Arc::new(ViewRecord::plain(id, members.into(), Vec::new()))
+    }
+
+    #[test]
+    fn q8_new_nodes_form_a_cluster_only_with_a_permission_or_on_request() {
+        let profile = Arc::new(Profile { bootstrap_expect: 3, ..Profile::default() });
+        let report_of = |name: &NodeName| {
+            Some(Arc::new(Report {
+                origin: (1..=3).map(node).find(|node| node.name == *name)?,
+                number: 1,
+                view: None,
+                unsettled: false,
+                since: None,
+                leaving: false,
+                endpoints: Vec::new(),
+                reached: Vec::new(),
+                unreached: Vec::new(),
+                unresponsive: Vec::new(),
+                cluster: None,
+                suffrage: <_>::default(),
+                features_used: <_>::default(),
+                has_disk_fault: false,
+                profile: profile.clone(),
+            }))
+        };
+        let forms = |forming, me, members| {
+            let settings = Settings { forming, profile: profile.clone(), ..Settings::new("c", node(me), Vec::new()) };
+            let (mut quorum, mut out) = (Quorum::new(&settings, None), Vec::new());
+            (quorum.view, quorum.stable_since) = (Some(view(members)), Some(Instant::from_nanos(1)));
+            quorum.bootstrap(&report_of, &mut out);
+            !out.is_empty()
+        };
+        let all = [Forming::Never, Forming::Allowed, Forming::Requested];
+        assert_eq!(all.map(|forming| forms(forming, 1, 3)), [false, true, true], "the controller");
+        assert_eq!(all.map(|forming| forms(forming, 2, 3)), [false, false, true], "another member");
+        assert_eq!(all.map(|forming| forms(forming, 1, 2)), [false; 3], "too few nodes");
     }
 
     #[test]
