@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 import json
+import secrets
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 from lab import Lab, Process, expect, free_port
 
 NAMES = ["n1", "n2", "n3"]
 RULES = """
-accounts.anonymous.may = []
 accounts.client.may = ["see", "use"]
 accounts.other.may = ["see", "use"]
 spaces."etcd/service".owner = "client"
@@ -65,23 +65,53 @@ class Agent:
 
 
 class Cluster:
-    """Three voters. With `secure`, they speak TLS and enforce RULES, and `key` belongs to the account `client`."""
+    """Three voters.
 
-    def __init__(self, lab: Lab, *, secure: bool = False) -> None:
+    With the authority "files", they speak TLS and have RULES, and `key` belongs to the account `client`.
+    With "cluster", they have their own CA, and `admit` makes the files of clients.
+    """
+
+    def __init__(self, lab: Lab, authority: Literal["files", "cluster"] | None = None) -> None:
         self.lab = lab
-        self.agents = [Agent(lab, name, "https" if secure else "http") for name in NAMES]
+        self.authority = authority
+        self.agents = [Agent(lab, name, "https" if authority else "http") for name in NAMES]
         self.urls = [agent.url for agent in self.agents]
         self.ca = lab.folder / "ca.pem"
+        self.own_ca = lab.folder / "own-ca.pem"
         self.key = ""
         self.client_flags: list[str] = []
         self.flags = ["--bootstrap-expect=3", *(f"--seed={agent.peers}" for agent in self.agents)]
-        if secure:
+        if authority == "files":
             public, private = certificate(lab, "agent", "serverAuth")
             self.flags += [f"--api-tls-certificate={public}", f"--api-tls-key={private}"]
             self.client_flags.append(f"--cacert={self.ca}")
+        elif authority == "cluster":
+            self.start_with_own_ca()
         self.start()
-        if secure:
-            self.enforce_rules()
+        if authority == "files":
+            self.apply_rules()
+
+    def start_with_own_ca(self) -> None:
+        """Starts the agents with a secret, and gives etcdctl the file of the account `client`."""
+        (self.lab.folder / "secret").write_text(secrets.token_hex(32))
+        self.flags += ["--peer-tls-authority=cluster", "--peer-tls-secret-file=secret", "--api-tls-authority=cluster"]
+        for agent in self.agents:
+            agent.start(self.flags)
+        file = self.admit("client", "see,use")
+        # etcd's own library refuses a CA file that has a private key.
+        self.own_ca.write_text(self.agents[0].quorate("node", "ca") + "\n")
+        self.client_flags += [f"--cacert={self.own_ca}", f"--cert={file}", f"--key={file}"]
+
+    def admit(self, account: str, rights: str) -> Path:
+        """Makes an account, and returns its file, which serves as CA, certificate and key."""
+        file = self.lab.folder / f"{account}.credential"
+        words = ["access", "certificate", "create", account, str(file), f"--may={rights}", "--force"]
+        self.lab.until(f"a certificate for {account}", lambda: self.agents[0].quorate(*words))
+        return file
+
+    def protect(self, path: str, owner: str, others: str) -> None:
+        """Makes a space."""
+        self.leader().quorate("access", "space", "set", path, f"--owner={owner}", f"--others={others}")
 
     def start(self) -> None:
         """Starts the agents that do not run, and waits until all three vote and serve."""
@@ -96,12 +126,11 @@ class Cluster:
         self.lab.until_equal(f"the voters at {agent.name}", lambda: sorted(agent.voters("present")), NAMES)
         self.lab.until(f"a read at {agent.name}", lambda: self.query("get", "/service/none", at=agent))
 
-    def enforce_rules(self) -> None:
-        """Enforces RULES, and waits until all agents know the key."""
+    def apply_rules(self) -> None:
+        """Applies RULES, and waits until all agents know the key."""
         leader = self.leader()
         leader.quorate("access", "apply", "--yes", "-", stdin=RULES)
         self.key = leader.quorate("access", "key", "create", "client")
-        leader.quorate("access", "enforce")
         leader.quorate("access", "confirm")
         self.client_flags += ["--user=anybody", f"--password={self.key}"]
         self.start()

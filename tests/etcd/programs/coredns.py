@@ -15,6 +15,7 @@ example.test:{port} {{
     errors
     etcd {{
         endpoint {endpoints}
+        tls {file} {file} {file}
     }}
 }}
 """
@@ -24,9 +25,11 @@ NXDOMAIN = 3
 
 def test(lab: Lab) -> None:
     """Records appear and disappear in the answers while each agent is killed."""
-    cluster = Cluster(lab)
+    cluster = Cluster(lab, "cluster")
+    file = cluster.admit("coredns", "see")
+    cluster.protect("etcd/skydns", "client", "see")
     port = free_port()
-    (lab.folder / "Corefile").write_text(COREFILE.format(port=port, endpoints=" ".join(cluster.urls)))
+    (lab.folder / "Corefile").write_text(COREFILE.format(port=port, endpoints=" ".join(cluster.urls), file=file))
     lab.start("coredns", "coredns", "-conf", "Corefile")
     lease = cluster.grant(600)
     records: dict[str, int] = {}

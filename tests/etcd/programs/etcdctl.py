@@ -19,7 +19,7 @@ def test(lab: Lab) -> None:
 
 def test_tls(lab: Lab) -> None:
     """Over TLS, an access key as password gives the rights of its account, at every agent."""
-    cluster = Cluster(lab, secure=True)
+    cluster = Cluster(lab, "files")
     cluster.put("/service/a", "1")
     for words in (["get", "/secret/a"], ["put", "/secret/a", "1"], ["del", "/secret/a"], ["get", "--prefix", "/se"]):
         expect_in(" ".join(words), refusal(cluster, cluster.command(*words)), "etcdserver: permission denied")

@@ -28,7 +28,7 @@ LISTED = [f"listed-{number:02}" for number in range(4 * PAGE)]
 
 def test(lab: Lab) -> None:
     """Writes go on while each agent is killed, watches lose no event, and the pages of a list show one revision."""
-    cluster = Cluster(lab)
+    cluster = Cluster(lab, "cluster")
     api = Api(cluster)
     for resource in RESOURCES:
         for name in LISTED:
@@ -99,6 +99,9 @@ class Api:
         self.tls = ssl.create_default_context(cafile=cluster.ca)
         self.tls.load_cert_chain(*client)
         flags = [f"--etcd-servers={','.join(cluster.urls)}", f"--secure-port={port}", "--bind-address=127.0.0.1"]
+        file = cluster.admit("kubernetes", "see,use")
+        cluster.protect("etcd/registry", "kubernetes", "nothing")
+        flags += [f"--etcd-cafile={cluster.own_ca}", f"--etcd-certfile={file}", f"--etcd-keyfile={file}"]
         flags += ["--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none"]
         flags += [f"--tls-cert-file={public}", f"--tls-private-key-file={private}", f"--client-ca-file={cluster.ca}"]
         flags += ["--service-account-key-file=tokens.key", "--service-account-signing-key-file=tokens.key"]

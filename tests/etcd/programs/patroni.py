@@ -23,6 +23,7 @@ LEADER_KEY = "/service/db/leader"
 def test(lab: Lab) -> None:
     """The primary stays while each agent is killed. When it dies itself, the replica takes over with all rows."""
     cluster = Cluster(lab)
+    cluster.leader().quorate("access", "grant", "os:nobody", "see", "use")
     primary = Node(cluster, "pg1")
     primary.wait_until_primary()
     replica = Node(cluster, "pg2")
@@ -47,7 +48,16 @@ def test(lab: Lab) -> None:
 
 def test_tls(lab: Lab) -> None:
     """Over TLS and with an access key as password, the primary stays while each agent is killed."""
-    cluster = Cluster(lab, secure=True)
+    stay_primary(Cluster(lab, "files"))
+
+
+def test_certificate(lab: Lab) -> None:
+    """The same with the cluster's own CA, and one file as CA, certificate and key."""
+    stay_primary(Cluster(lab, "cluster"))
+
+
+def stay_primary(cluster: Cluster) -> None:
+    """A single Patroni becomes the primary, and stays it while each agent is killed."""
     primary = Node(cluster, "pg1")
     primary.wait_until_primary()
     before = primary.tenure()
@@ -88,6 +98,10 @@ class Node:
         etcd: dict[str, Any] = {"hosts": [agent.etcd for agent in self.cluster.agents]}
         if self.cluster.key:
             etcd |= {"protocol": "https", "cacert": str(self.cluster.ca), "username": "any", "password": self.cluster.key}
+        if self.cluster.authority == "cluster":
+            file = self.cluster.admit("patroni", "see,use")
+            self.cluster.protect("etcd/service", "patroni", "see")
+            etcd |= {"protocol": "https"} | dict.fromkeys(("cacert", "cert", "key"), str(file))
         return {
             "scope": "db",
             "name": self.name,

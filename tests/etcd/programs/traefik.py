@@ -24,13 +24,16 @@ class Backend(BaseHTTPRequestHandler):
 
 def test(lab: Lab) -> None:
     """Routes appear and disappear while each agent is killed, and the others keep answering."""
-    cluster = Cluster(lab)
+    cluster = Cluster(lab, "cluster")
+    file = cluster.admit("traefik", "see")
+    cluster.protect("etcd/traefik", "client", "see")
     backend = lab.enter_context(ThreadingHTTPServer(("127.0.0.1", 0), Backend))
     threading.Thread(target=backend.serve_forever).start()
     lab.callback(backend.shutdown)
     cluster.put("traefik/http/services/web/loadbalancer/servers/0/url", f"http://127.0.0.1:{backend.server_port}")
     address = f"127.0.0.1:{free_port()}"
     flags = [f"--providers.etcd.endpoints={','.join(agent.etcd for agent in cluster.agents)}"]
+    flags += [f"--providers.etcd.tls.{flag}={file}" for flag in ("ca", "cert", "key")]
     flags += [f"--entrypoints.web.address={address}", "--providers.providersThrottleDuration=100ms", "--log.level=INFO"]
     lab.start("traefik", "traefik", *flags, "--global.checkNewVersion=false", "--global.sendAnonymousUsage=false")
     routes: list[str] = []
