@@ -29,7 +29,7 @@ class Guide:
     """The blocks of the page, by the names in their marks."""
 
     def __init__(self) -> None:
-        shutil.copytree(CHECKOUT / "server/packaging/kubernetes", MANIFESTS)
+        copy_manifests()
         self._blocks = BLOCK.findall(PAGE.read_text())
         self.unplayed = {name for name, _, _ in self._blocks}
 
@@ -40,11 +40,18 @@ class Guide:
         self.unplayed.discard(name)
         for language, text in blocks:
             if language == "sh":
-                shell(text)
+                # `set -e` overlooks a failure before `&&`.
+                shell("set -o pipefail\n" + text.replace(" &&", ";"))
                 continue
             for step in re.split(r"^\$ ", text, flags=re.MULTILINE)[1:]:
                 command, _, shown = step.partition("\n")
                 until(command, partial(prints, command, shown))
+
+
+def copy_manifests() -> None:
+    """Makes a new copy of the manifests."""
+    shutil.rmtree(MANIFESTS, ignore_errors=True)
+    shutil.copytree(CHECKOUT / "server/packaging/kubernetes", MANIFESTS)
 
 
 def shell(script: str) -> str:

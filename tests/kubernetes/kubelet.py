@@ -7,6 +7,7 @@ import threading
 import time
 from collections.abc import Iterator
 from http.client import HTTPConnection, HTTPException
+from itertools import count
 from pathlib import Path
 
 from control_plane import CORE, NODE, Object, call, items
@@ -17,12 +18,16 @@ from runtime import Sandbox
 class Kubelet:
     """Runs all pods. Each one gets an address that no pod had before."""
 
-    def __init__(self, programs: Path) -> None:
+    def __init__(self, images: dict[str, Path]) -> None:
         self.pods: dict[str, Pod] = {}
-        """All pods so far, by their uid."""
+        """All pods of agents so far, by their uid."""
         self.pending: set[str] = set()
         """The names of the pods that must not start yet."""
-        self._programs = programs
+        self.unreachable: list[str] = []
+        """The addresses that new pods cannot reach."""
+        self._images = images
+        """The folder of programs for each tag."""
+        self._numbers = count(1)
         background(self._follow)
 
     def _follow(self) -> None:
@@ -30,12 +35,29 @@ class Kubelet:
             for pod in items(f"{CORE}/pods"):
                 uid, name = pod["metadata"]["uid"], pod["metadata"]["name"]
                 is_deleted = "deletionTimestamp" in pod["metadata"]
-                if uid not in self.pods and name not in self.pending and not is_deleted and has_claims(pod):
-                    call("POST", f"{CORE}/bindings", {"metadata": {"name": name}, "target": {"name": NODE}})
-                    self.pods[uid] = Pod(uid, Sandbox(self._programs, pod, len(self.pods) + 1))
+                if "nodeName" not in pod["spec"] and name not in self.pending and not is_deleted and has_claims(pod):
+                    self._start(pod)
                 if uid in self.pods and is_deleted:
                     self.pods[uid].delete(pod["metadata"]["deletionGracePeriodSeconds"])
             time.sleep(0.2)
+
+    def _start(self, pod: Object) -> None:
+        uid, name = pod["metadata"]["uid"], pod["metadata"]["name"]
+        call("POST", f"{CORE}/bindings", {"metadata": {"name": name}, "target": {"name": NODE}})
+        programs = self._images[pod["spec"]["containers"][0]["image"].rpartition(":")[2]]
+        sandbox = Sandbox(programs, pod, next(self._numbers), self.unreachable)
+        if pod["spec"]["restartPolicy"] == "Never":
+            background(lambda: report_end(sandbox))
+        else:
+            self.pods[uid] = Pod(uid, sandbox)
+
+
+def report_end(sandbox: Sandbox) -> None:
+    """Waits for a pod that runs once, and reports how it ended."""
+    code = sandbox.process.wait()
+    sandbox.disconnect()
+    status = {"phase": "Failed" if code else "Succeeded", "message": f"exit code {code}"}
+    call("PATCH", f"{CORE}/pods/{sandbox.name}/status", {"status": status})
 
 
 def has_claims(pod: Object) -> bool:

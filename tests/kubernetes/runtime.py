@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import json
 import os
 import re
@@ -11,6 +12,7 @@ from contextlib import suppress
 from dataclasses import asdict
 from functools import reduce
 from pathlib import Path
+from typing import Literal
 
 from container import Container
 from control_plane import CORE, NAMESPACE, Object, call
@@ -25,7 +27,7 @@ LAUNCHER = [sys.executable, "-BS", str(HERE / "container.py")]
 class Sandbox:
     """The network, files and process of a pod with one container."""
 
-    def __init__(self, programs: Path, pod: Object, number: int) -> None:
+    def __init__(self, programs: Path, pod: Object, number: int, unreachable: list[str]) -> None:
         self.name: str = pod["metadata"]["name"]
         self.address = f"10.244.1.{number}"
         self._pod: Object = {**pod, "status": {"podIP": self.address}}
@@ -35,6 +37,7 @@ class Sandbox:
         self._folder = FOLDER / self._link
         (self._folder / "root").mkdir(parents=True)
         self._connect()
+        self.route("add", unreachable)
         settings = self._settings(programs)
         file = self._folder / "container.json"
         file.write_text(json.dumps(asdict(settings)))
@@ -71,6 +74,10 @@ class Sandbox:
             return int(re.findall(r"VmHWM:\s*(\d+)", status)[0]) << 10
         return 0
 
+    def route(self, action: Literal["add", "delete"], addresses: list[str]) -> None:
+        """Adds or deletes routes that drop all packets to these addresses."""
+        ip(*(f"route {action} blackhole {address}" for address in addresses), namespace=self._link)
+
     def disconnect(self) -> None:
         """Removes the network. The address is silent from now on."""
         ip(f"link delete {self._link}", f"netns delete {self._link}")
@@ -84,12 +91,12 @@ class Sandbox:
         spec = self._pod["spec"]
         security = spec["securityContext"] | self.container["securityContext"]
         expect(security["readOnlyRootFilesystem"], "the root file system of the container must be read-only")
-        environment = IMAGE_ENVIRONMENT | {"HOSTNAME": spec["hostname"], "HOME": "/"}
+        environment = IMAGE_ENVIRONMENT | {"HOSTNAME": self.name, "HOME": "/"}
         for variable in self.container["env"]:
             environment[variable["name"]] = self._value(variable, environment)
         mounts = [*image(programs), *self._system_files(), *map(self._volume, self.container["volumeMounts"])]
         groups = [security["runAsGroup"], security["fsGroup"]]
-        return Container(spec["hostname"], str(self._folder / "root"), mounts, environment, security["runAsUser"], groups)
+        return Container(self.name, str(self._folder / "root"), mounts, environment, security["runAsUser"], groups)
 
     def _value(self, variable: Object, environment: dict[str, str]) -> str:
         if "value" in variable:
@@ -97,9 +104,10 @@ class Sandbox:
         return str(reduce(dict.__getitem__, variable["valueFrom"]["fieldRef"]["fieldPath"].split("."), self._pod))
 
     def _system_files(self) -> list[tuple[str, str, bool]]:
-        host, domain = self._pod["spec"]["hostname"], f"{NAMESPACE}.svc.cluster.local"
+        domain, subdomain = f"{NAMESPACE}.svc.cluster.local", self._pod["spec"].get("subdomain")
+        names = f"{self.name}.{subdomain}.{domain} {self.name}" if subdomain else self.name
         files = {
-            "/etc/hosts": f"127.0.0.1 localhost\n{self.address} {host}.{self._pod['spec']['subdomain']}.{domain} {host}\n",
+            "/etc/hosts": f"127.0.0.1 localhost\n{self.address} {names}\n",
             "/etc/resolv.conf": f"search {domain} svc.cluster.local cluster.local\nnameserver {GATEWAY}\noptions ndots:5\n",
             # The agent reads its limit here. No control group enforces it.
             "/sys/fs/cgroup/memory.max": f"{self.memory_limit}\n",
@@ -120,6 +128,13 @@ class Sandbox:
             folder.mkdir()
             for name, text in call("GET", f"{CORE}/configmaps/{volume['configMap']['name']}")["data"].items():
                 (folder / name).write_text(text)
+            return str(folder), mount["mountPath"], True
+        if "secret" in volume:
+            folder.mkdir()
+            for name, data in call("GET", f"{CORE}/secrets/{volume['secret']['secretName']}")["data"].items():
+                (folder / name).write_bytes(base64.b64decode(data))
+                os.chown(folder / name, 0, self._pod["spec"]["securityContext"]["fsGroup"])
+                (folder / name).chmod(volume["secret"]["defaultMode"])
             return str(folder), mount["mountPath"], True
         claim = call("GET", f"{CORE}/persistentvolumeclaims/{volume['persistentVolumeClaim']['claimName']}")
         folder = FOLDER / "volumes" / claim["metadata"]["uid"]

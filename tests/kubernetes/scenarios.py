@@ -2,21 +2,31 @@
 
 from __future__ import annotations
 
+import base64
 import json
 import re
+import shlex
 import signal
 import socket
+import ssl
+import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from functools import cached_property
+from http.client import HTTPSConnection
 from pathlib import Path
 
 import proxy
 from control_plane import CORE, Object, call, items
 from guide import Guide, shell
 from kubelet import Kubelet, Pod
-from lab import FOLDER, Failure, expect, spawn, until
+from lab import FOLDER, Failure, expect, run, spawn, until
 from writer import Writer
+
+SERVICE = "quorate.quorate.svc"
+CREDENTIAL = FOLDER / "app.pem"
+FORMING_SECONDS = 10
+"""Time in which pods that may form a cluster have done so."""
 
 
 class Cluster:
@@ -30,7 +40,19 @@ class Cluster:
     @cached_property
     def writer(self) -> Writer:
         """The client, which writes through the service from its first use on."""
-        return Writer(self.programs, proxy.serve("quorate", "api"))
+        return Writer(self.client(proxy.serve("quorate", "api")))
+
+    def client(self, *endpoints: str, name: str = SERVICE) -> list[str]:
+        """Returns the CLI with the credential. It expects this name in the certificates of the agents."""
+        tls = [f"--tls-{part}={CREDENTIAL}" for part in ("ca", "certificate", "key")]
+        return [str(self.programs / "quorate"), f"--endpoint={','.join(endpoints)}", f"--tls-server-name={name}", *tls]
+
+    def create_credential(self) -> Path:
+        """Creates or renews the Secret of the client, and returns a copy of its file."""
+        self.guide.play("credential")
+        new = CREDENTIAL.with_suffix(".new")
+        new.write_bytes(base64.b64decode(call("GET", f"{CORE}/secrets/app-quorate")["data"]["app.pem"]))
+        return new.replace(CREDENTIAL)
 
     def pods(self) -> dict[str, Pod]:
         """Returns the pods that run, by name."""
@@ -47,7 +69,8 @@ class Cluster:
             found = quorate("voters")["voters"]
             expect(sorted(voter["node_name"] for voter in found if voter["present"]) == names, f"voters are {found}")
             expect(len(found) == count, f"voters are {found}")
-            quorate("status --check " + " ".join(f"--endpoint={pod['status']['podIP']}:7401" for pod in pods))
+            for name in names:
+                quorate("status --check", name)
             return {voter["node_name"]: voter["node_id"] for voter in found}
 
         return until(f"{count} healthy voters", voters)
@@ -68,9 +91,9 @@ class Cluster:
         expect(holder.returncode == 0, f"the holder of the lock exited with {holder.returncode}")
 
 
-def quorate(arguments: str) -> Object:
-    """Runs the CLI in the first pod."""
-    output: Object = json.loads(shell(f"kubectl exec quorate-0 -- quorate --output=json {arguments} 2>>../logs/cli"))
+def quorate(arguments: str, pod: str = "quorate-0") -> Object:
+    """Runs the CLI in a pod."""
+    output: Object = json.loads(shell(f"kubectl exec {pod} -- quorate --output=json {arguments} 2>>../logs/cli"))
     return output
 
 
@@ -102,6 +125,17 @@ def evict(name: str) -> Object:
     return call("POST", f"{CORE}/pods/{name}/eviction", eviction)
 
 
+def run_client(*variables: str) -> str:
+    """Runs the example of a client, with these changes of `kubectl set env`. Returns its output and its exit code."""
+    log = FOLDER / "logs/app"
+    log.write_text("")
+    changed = f"kubectl set env --local -o yaml -f client-example.yaml {' '.join(variables)}"
+    shell(f"{changed if variables else 'cat client-example.yaml'} | kubectl create -f -")
+    end = until("the end of the client", lambda: call("GET", f"{CORE}/pods/app")["status"].get("message"))
+    shell("kubectl delete pod app")
+    return f"{log.read_text()}{end}"
+
+
 def install(cluster: Cluster) -> None:
     """The manifests are valid, and the pods form a cluster."""
     cluster.guide.play("install")
@@ -112,9 +146,30 @@ def install(cluster: Cluster) -> None:
     expect_refusal(f"{misspelt} | kubectl apply --validate=strict --dry-run=server -f -", "unknown field")
     expect_refusal("kubectl run plain --image=quorate --dry-run=server", 'violates PodSecurity "restricted')
     proxy.serve("quorate", "api")
-    cluster.guide.play("connect")
+    until("the CA", cluster.create_credential)
     cluster.guide.play("backup")
-    expect_refusal("kubectl exec quorate-0 -- quorate --endpoint=quorate-1.quorate-peers:7401 backup -", "ACCESS_DENIED")
+    cluster.writer.verify()
+
+
+def connect(cluster: Cluster) -> None:
+    """A pod with the credential is served under all names, and has only the rights of its account."""
+    said = run_client()
+    expect(said.endswith("exit code 0"), f"the client says: {said}")
+    pod = f"{cluster.pods()['quorate-2'].sandbox.address}:7401"
+    hosts = ["quorate", "quorate-2.quorate-peers"]
+    domains = ["", ".quorate.svc", ".quorate.svc.cluster.local"]
+    for name in (host + domain for host in hosts for domain in domains):
+        expect(run(*cluster.client(pod, name=name), "value", "get", "app/colour").strip() == "blue", f"no value at {name}")
+    expect_refusal(shlex.join([*cluster.client(pod), "backup", "-"]), "ACCESS_DENIED")
+
+
+def refuse_stranger(_: Cluster) -> None:
+    """A pod without a credential is refused, in TLS and in plain text."""
+    anonymous = ["QUORATE_TLS_CERTIFICATE-", "QUORATE_TLS_KEY-"]
+    said = run_client(*anonymous)
+    expect(said.endswith("exit code 12"), f"the client without a certificate says: {said}")
+    said = run_client(*anonymous, "QUORATE_TLS_CA-")
+    expect("speaks TLS" in said and not said.endswith("exit code 0"), f"the client in plain text says: {said}")
 
 
 def roll(cluster: Cluster, block: str) -> None:
@@ -126,10 +181,16 @@ def roll(cluster: Cluster, block: str) -> None:
     expect(old.isdisjoint(cluster.pods().values()), "a pod was not replaced")
 
 
-def end_bootstrap(cluster: Cluster) -> None:
-    """A change of the configuration restarts the pods one by one."""
-    roll(cluster, "end_bootstrap")
-    expect("bootstrap_expect = 0" in quorate("agent")["config_toml"], "the agent has its old configuration")
+def etcd_read(address: tuple[str, int], *, has_certificate: bool) -> Object:
+    """Reads a key at the etcd API of a pod, under the name of the service."""
+    tls = ssl.create_default_context(cafile=CREDENTIAL)
+    if has_certificate:
+        tls.load_cert_chain(CREDENTIAL)
+    with closing(HTTPSConnection(SERVICE, address[1], context=tls)) as connection:
+        connection.sock = tls.wrap_socket(socket.create_connection(address, 10), server_hostname=SERVICE)
+        connection.request("POST", "/v3/kv/range", json.dumps({"key": "YQ=="}))
+        answer: Object = json.load(connection.getresponse())
+    return answer
 
 
 def upgrade(cluster: Cluster) -> None:
@@ -138,7 +199,9 @@ def upgrade(cluster: Cluster) -> None:
     roll(cluster, "upgrade")
     until("three endpoints of the etcd API", lambda: len(proxy.endpoints("quorate", "etcd")) == 3)
     for address in proxy.endpoints("quorate", "etcd"):
-        socket.create_connection(address).close()
+        served, refused = (etcd_read(address, has_certificate=has) for has in (True, False))
+        expect("header" in served, f"with a certificate, the etcd API answers {served}")
+        expect("user name is empty" in refused.get("message", ""), f"without one, it answers {refused}")
 
 
 def scale(cluster: Cluster) -> None:
@@ -154,7 +217,40 @@ def scale(cluster: Cluster) -> None:
             cluster.pods()[name].stop_signal = signal.SIGKILL
         cluster.guide.play("scale_down")
         cluster.settle(3)
-        cluster.guide.play("delete_volumes")
+        shell("kubectl delete pvc data-quorate-3 data-quorate-4")
+
+
+def cut_off(cluster: Cluster) -> None:
+    """Three pods with empty volumes that reach only each other form no cluster. They join when the network is whole."""
+    new = ["quorate-3", "quorate-4", "quorate-5"]
+    old = [pod.sandbox.address for pod in cluster.pods().values()]
+    with cluster.keeping_quorum():
+        cluster.kubelet.unreachable = old
+        shell("kubectl scale statefulset quorate --replicas=6")
+        until("a view of the new pods", lambda: members("quorate-3") == new)
+        cluster.kubelet.unreachable = []
+        end = time.monotonic() + FORMING_SECONDS
+        while time.monotonic() < end:
+            expect(not any(map(cluster_uid, new)), "the new pods have formed a cluster")
+        for name in new:
+            cluster.pods()[name].sandbox.route("delete", old)
+        uid = cluster_uid("quorate-0")
+        until("the new pods in the cluster", lambda: all(cluster_uid(name) == uid for name in new))
+        cluster.guide.play("scale_down")
+        cluster.settle(3)
+
+
+def members(pod: str) -> list[str]:
+    """Returns the names in the view of a pod."""
+    return sorted(member["node_name"] for member in quorate("members", pod)["view"]["members"])
+
+
+def cluster_uid(pod: str) -> str | None:
+    """Returns the uid of the cluster to which a pod belongs, if any."""
+    # Without quorum, the command prints its answer and fails.
+    output = shell(f"kubectl exec {pod} -- quorate --output=json quorum 2>>../logs/cli || true")
+    uid: str | None = json.loads(output)["quorum"]["cluster_uid"]
+    return uid
 
 
 def drain(cluster: Cluster) -> None:
@@ -195,4 +291,14 @@ def delete_all_pods(cluster: Cluster) -> None:
     expect(cluster.settle(3) == nodes, "a pod has returned as another node")
 
 
-SCENARIOS = [end_bootstrap, scale, drain, lose_volume, upgrade, delete_all_pods]
+def new_secret(cluster: Cluster) -> None:
+    """After an eviction, the pod returns as a new node by a new secret. The client goes on with a renewed credential."""
+    nodes = cluster.settle(3)
+    quorate("evict quorate-2 --reason=distrusted --yes")
+    cluster.guide.play("new_secret")
+    changed = [name for name, node in cluster.settle(3).items() if node != nodes[name]]
+    expect(changed == ["quorate-2"], f"the new nodes are {changed}")
+    until("the new CA", cluster.create_credential)
+
+
+SCENARIOS = [connect, refuse_stranger, scale, cut_off, drain, lose_volume, upgrade, delete_all_pods, new_secret]

@@ -6,7 +6,6 @@ import json
 import subprocess
 import time
 from itertools import count, pairwise
-from pathlib import Path
 
 from lab import FOLDER, background, expect, run, until
 
@@ -17,8 +16,9 @@ PAUSE = 0.05
 class Writer:
     """Writes each number to a path of its own, and remembers which writes the cluster has confirmed."""
 
-    def __init__(self, programs: Path, endpoint: str) -> None:
-        self.command = [str(programs / "quorate"), f"--endpoint={endpoint}"]
+    def __init__(self, command: list[str]) -> None:
+        self.command = command
+        """The CLI with its endpoints and its credential."""
         self._confirmed: list[tuple[int, float]] = []
         """The number and the time of each confirmed write."""
         self._verified = 0

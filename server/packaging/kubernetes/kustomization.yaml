@@ -20,6 +20,7 @@ configMapGenerator:
   - name: quorate
     files: [quorated.toml]
 
+# The Secret quorate-secret is not among them: create it first, and keep it out of version control.
 resources:
   - disruption-budget.yaml
   - network-policy.yaml

@@ -10,7 +10,7 @@ spec:
       app.kubernetes.io/name: quorate
   policyTypes: [Ingress]
   ingress:
-    # Without TLS, anyone who reaches the peer port can pose as a member.
+    # Only agents need the peer port.
     - from:
         - podSelector:
             matchLabels:

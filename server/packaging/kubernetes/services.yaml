@@ -33,4 +33,3 @@ spec:
     - name: api
       port: 7401
       targetPort: api
-      appProtocol: kubernetes.io/h2c

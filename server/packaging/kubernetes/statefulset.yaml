@@ -55,6 +55,15 @@ spec:
             # Peers get the address, because DNS caches keep the old one for a while after a restart.
             - --peer-advertise=$(POD_IP)
             - --api-advertise=$(POD_NAME).quorate-peers.$(POD_NAMESPACE).svc
+            # The certificate of the API has that name, and these. Add any other name that clients use.
+            - --api-allowed-host=quorate
+            - --api-allowed-host=quorate.$(POD_NAMESPACE)
+            - --api-allowed-host=quorate.$(POD_NAMESPACE).svc
+            - --api-allowed-host=quorate.$(POD_NAMESPACE).svc.cluster.local
+            - --api-allowed-host=quorate-peers.$(POD_NAMESPACE).svc
+            - --api-allowed-host=quorate-peers.$(POD_NAMESPACE).svc.cluster.local
+            - --api-allowed-host=$(POD_NAME).quorate-peers
+            - --api-allowed-host=$(POD_NAME).quorate-peers.$(POD_NAMESPACE).svc.cluster.local
           env:
             - name: POD_NAME
               valueFrom:
@@ -123,6 +132,9 @@ spec:
             - name: config
               mountPath: /etc/quorate
               readOnly: true
+            - name: secret
+              mountPath: /etc/quorate-secret
+              readOnly: true
             # `quorate restore -` keeps its input there.
             - name: tmp
               mountPath: /tmp
@@ -130,6 +142,10 @@ spec:
         - name: config
           configMap:
             name: quorate
+        - name: secret
+          secret:
+            secretName: quorate-secret
+            defaultMode: 0440
         - name: tmp
           emptyDir: {}
   volumeClaimTemplates:

@@ -1,4 +1,5 @@
 # Switches the etcd API on. To use it, add `components: [etcd]` to the kustomization.yaml of the folder above.
+# Its clients need TLS and a credential, like all others.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 
