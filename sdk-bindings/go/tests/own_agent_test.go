@@ -18,7 +18,7 @@ data_dir = "%s/data"
 api.listen = "%s"
 http.listen = "off"
 quorum = { bootstrap_expect = 1, lease = "500ms" }
-timing = { busy_poll = "off", form_time = "100ms" }
+timing = { busy_poll = "off", form_time = "100ms", redial_max = "200ms" }
 network = [{ name = "default", listen = "%s" }]
 `
 
@@ -53,11 +53,17 @@ func built(name string, arguments ...string) *exec.Cmd {
 
 // start starts or restarts the agent, and waits for quorum. With the folder of an authority, it requires TLS.
 func (a *ownAgent) start(authority string) {
-	a.stop()
-	config := fmt.Sprintf(ownConfig, a.folder, a.endpoint, a.peer)
+	tls := ""
 	if authority != "" {
-		config += fmt.Sprintf(`tls.api = { certificate = "%[1]s/n1.pem", key = "%[1]s/n1.key", client_ca = "%[1]s/ca.pem" }`, authority)
+		tls = fmt.Sprintf(`tls.api = { certificate = "%[1]s/n1.pem", key = "%[1]s/n1.key", client_ca = "%[1]s/ca.pem" }`, authority)
 	}
+	a.startWith(tls)
+}
+
+// startWith does the same with these further keys in the configuration.
+func (a *ownAgent) startWith(keys string) {
+	a.stop()
+	config := fmt.Sprintf(ownConfig, a.folder, a.endpoint, a.peer) + keys
 	process := built("quorated", "--config", a.write("config", config))
 	must(a.t, process.Start())
 	a.process = process
@@ -82,11 +88,9 @@ func (a *ownAgent) command(arguments ...string) (output string) {
 	return output
 }
 
-// enforce enforces rules with the account "app".
-func (a *ownAgent) enforce() {
-	a.command("access", "apply", "--yes", a.write("rules", `accounts.app.may = ["see", "use"]`))
-	a.command("access", "enforce")
-	a.command("access", "confirm")
+// addAccount adds the account "app".
+func (a *ownAgent) addAccount() {
+	a.command("access", "grant", "app", "see", "use")
 }
 
 // newKey writes a new key of that account to the file "key", and returns its id.

@@ -43,7 +43,7 @@ func rotateKey(t *testing.T, revokeAtOnce bool) {
 	defer cancel()
 	agent := newOwnAgent(t)
 	agent.start("")
-	agent.enforce()
+	agent.addAccount()
 	old := agent.newKey()
 	client := connectedWith(t, quorate.Options{Endpoints: []string{agent.endpoint}, KeyFile: agent.folder + "/key", Rounds: 1})
 	session := open(ctx, t, client, quorate.SessionOptions{TTL: 3 * time.Second})
@@ -92,6 +92,29 @@ func rotateKey(t *testing.T, revokeAtOnce bool) {
 	agent.newKey()
 	_, err = client.Caller(ctx)
 	must(t, err)
+}
+
+func TestOneFileServesAsCAAndCertificateAndKey(t *testing.T) {
+	agent := newOwnAgent(t)
+	const ownCA = `tls = { peer.authority = "cluster", api.authority = "cluster" }`
+	agent.startWith(ownCA)
+	file := filepath.Join(agent.folder, "app.pem")
+	agent.command("access", "certificate", "create", "app", file, "--may=see")
+	files := quorate.TLS{CA: file, Certificate: file, Key: file}
+	client := connectedWith(t, quorate.Options{Endpoints: []string{agent.endpoint}, TLS: &files})
+	account := func() (name string) {
+		eventually(t, func() error {
+			response, err := client.Caller(t.Context())
+			name = response.GetCaller().GetAccount()
+			return err
+		})
+		return name
+	}
+	check(t, account() == "app", "the client does not show its certificate")
+
+	agent.command("access", "certificate", "create", "next", file, "--may=see", "--force")
+	agent.startWith(ownCA)
+	check(t, account() == "next", "the client does not show the new certificate")
 }
 
 func TestTLSFilesAreRenewed(t *testing.T) {

@@ -27,6 +27,17 @@ export class Access {
     return this.known?.mode !== AccessMode.ENFORCED || this.#has("see");
   }
 
+  /** Says who may not see the cluster, and what helps. */
+  get refusal(): string {
+    const credential = this.known?.caller?.credential ?? "";
+    const signIn = "Sign in with the key of an account that has the right “see”";
+    const isAnonymous = this.account === "anonymous";
+    if (isAnonymous && !credential.startsWith("os:")) return `This cluster is not public. ${signIn}.`;
+    const who = isAnonymous ? `OS user ${credential.slice("os:".length)}` : `account ${this.account}`;
+    const command = `sudo quorate access grant ${isAnonymous ? credential : this.account} see`;
+    return `The ${who} may not see this cluster. ${signIn}, or run on a member: ${command}`;
+  }
+
   /** Whether the user may control a service or, without one, nodes. That needs a key in every mode. */
   mayOperate(service?: string): boolean {
     return this.isSignedIn && (this.#has("operate") || (service !== undefined && this.#has(`operate:${service}`)));

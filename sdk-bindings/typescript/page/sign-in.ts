@@ -37,8 +37,8 @@ export function signIn(): void {
     async act(value) {
       const client = new Client({ key: value("key") });
       const { caller } = await client.caller().finally(() => client.close());
-      // Unless rules are enforced, agents ignore a token that does not look like a key.
-      if (!caller?.credential) throw new Error("This is not an access key");
+      // An open agent ignores a token that does not look like a key, and names the browser's user.
+      if (!caller?.credential || caller.credential.startsWith("os:")) throw new Error("This is not an access key");
       sessionStorage.setItem(KEY, value("key"));
       location.reload();
     },
@@ -53,17 +53,20 @@ export function signOut({ isRefused }: { readonly isRefused: boolean }): void {
 }
 
 /** Draws the account, and says what it may not see. */
-export function drawAccess({ account, isSignedIn, wasSignedOut, maySee, isFiltered }: Access): void {
+export function drawAccess({ account, isSignedIn, wasSignedOut, maySee, isFiltered, refusal }: Access): void {
   const [id, text] = isSignedIn ? ["sign-out", "Sign out"] : ["sign-in", "Sign in"];
   const offer = isSafeForKeys(location)
     ? make("button", [text], { type: "button", class: "action", id })
-    : make("small", ["Sign-in needs localhost (an SSH tunnel) or HTTPS: here a key would travel in plain text."]);
+    : make("small", [
+        "Here a key would travel in plain text. To sign in, ",
+        make("a", ["use HTTPS"], { href: location.href.replace(/^http:/, "https:") }),
+        ", or localhost if the agent has no certificate.",
+      ]);
   put("account", make("span", [account]), offer);
   const notes: string[] = [];
   if (wasSignedOut)
     notes.push("You were signed out: the agent no longer accepts your key. It may be revoked or expired.");
-  if (!maySee)
-    notes.push(`The account ${account} may not see this cluster. Sign in with an account that has the right “see”.`);
+  if (!maySee) notes.push(refusal);
   else if (isFiltered)
     notes.push(`Some paths are hidden from ${account}: locks, elections, barriers, names and values may be missing.`);
   put("access", ...notes.map((note) => make("p", [note])));

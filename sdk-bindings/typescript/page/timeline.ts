@@ -245,10 +245,11 @@ function callerName({ account, credential }: v1.Caller): string {
 }
 
 function callerFacts({ account, credential, address, nodeName }: v1.Caller): [string, string][] {
+  // Only root gets the credential and the address.
   return [
     ["account", account],
-    ["credential", credential || "none"],
-    ["from", address],
+    ["credential", credential || (address ? "none" : "hidden")],
+    ["from", address || "hidden"],
     ["at agent", nodeName],
   ];
 }

@@ -14,10 +14,11 @@ data_dir = "{folder}/data"
 api.listen = "{endpoint}"
 http.listen = "off"
 quorum = {{ bootstrap_expect = 1, lease = "500ms" }}
-timing = {{ busy_poll = "off", form_time = "100ms" }}
+timing = {{ busy_poll = "off", form_time = "100ms", redial_max = "200ms" }}
 network = [{{ name = "default", listen = "127.0.0.1:{peer}" }}]
 """
 TLS = 'tls.api = {{ certificate = "{ca}/n1.pem", key = "{ca}/n1.key", client_ca = "{ca}/ca.pem" }}'
+OWN_CA = 'tls = { peer.authority = "cluster", api.authority = "cluster" }'
 
 
 class OwnAgent:
@@ -31,11 +32,11 @@ class OwnAgent:
         api, self._peer = _free_ports(2)
         self.endpoint = f"127.0.0.1:{api}"
 
-    def start(self, ca: Path | None = None) -> None:
-        """Starts or restarts the agent, with the certificates of an authority, and waits for quorum."""
+    def start(self, ca: Path | None = None, *, own_ca: bool = False) -> None:
+        """Starts or restarts the agent, with the certificates of an authority or its own, and waits for quorum."""
         self._stop()
         text = CONFIG.format(folder=self.folder, endpoint=self.endpoint, peer=self._peer)
-        (self.folder / "config").write_text(text + (TLS.format(ca=ca) if ca else ""))
+        (self.folder / "config").write_text(text + (TLS.format(ca=ca) if ca else OWN_CA if own_ca else ""))
         self._process = subprocess.Popen([self._programs / "quorated", "--config", self.folder / "config"])
         self.command("quorum")
 
@@ -48,12 +49,9 @@ class OwnAgent:
             time.sleep(0.05)
         return done.stdout
 
-    def enforce(self) -> None:
-        """Enforces rules with the account `app`."""
-        (self.folder / "rules").write_text('accounts.app.may = ["see", "use"]')
-        self.command("access", "apply", "--yes", f"{self.folder}/rules")
-        self.command("access", "enforce")
-        self.command("access", "confirm")
+    def add_account(self) -> None:
+        """Adds the account `app`."""
+        self.command("access", "grant", "app", "see", "use")
 
     def new_key(self, file: Path) -> str:
         """Writes a new key of that account to a file. Returns its id."""

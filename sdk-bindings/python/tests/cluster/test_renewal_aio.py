@@ -24,7 +24,7 @@ async def renewed(session: Session) -> None:
 async def rotate(revoke_at_once: bool) -> None:
     with OwnAgent() as agent:
         agent.start()
-        agent.enforce()
+        agent.add_account()
         file = agent.folder / "key"
         old = agent.new_key(file)
         async with (
@@ -111,6 +111,28 @@ async def tls_files_are_renewed(_: list[str]) -> None:
             await client.agent()
 
 
-@pytest.mark.parametrize("scenario", [the_old_key_is_revoked_at_once, the_old_key_is_revoked_later, tls_files_are_renewed])
+async def one_file_serves_as_ca_certificate_and_key(_: list[str]) -> None:
+    with OwnAgent() as agent:
+        agent.start(own_ca=True)
+        file = agent.folder / "app.pem"
+        agent.command("access", "certificate", "create", "app", str(file), "--may=see")
+        async with Client(ClientOptions([agent.endpoint], tls=TlsOptions(file, file, file))) as client:
+            assert (await client.caller()).caller.account == "app"
+
+            agent.command("access", "certificate", "create", "next", str(file), "--may=see", "--force")
+            agent.start(own_ca=True)
+            await reconnected(client)
+            assert (await client.caller()).caller.account == "next"
+
+
+@pytest.mark.parametrize(
+    "scenario",
+    [
+        the_old_key_is_revoked_at_once,
+        the_old_key_is_revoked_later,
+        tls_files_are_renewed,
+        one_file_serves_as_ca_certificate_and_key,
+    ],
+)
 def test_aio(scenario) -> None:  # type: ignore[no-untyped-def]
     run(scenario, [])

@@ -15,23 +15,35 @@ const PROGRAMS = process.env.QUORATE_TEST_PROGRAMS ?? "";
 export class OwnAgent implements AsyncDisposable {
   readonly folder = mkdtempSync(join(tmpdir(), "quorate-"));
   endpoint = "";
+  httpAddress = "";
   #peer = "";
   #process: ChildProcess | undefined;
 
   /** Starts or restarts the agent, and waits for quorum. With the folder of an authority, it requires TLS. */
-  async start(ca?: string): Promise<void> {
+  start(ca?: string): Promise<void> {
+    return this.#start(
+      ca ? `tls.api = { certificate = "${ca}/n1.pem", key = "${ca}/n1.key", client_ca = "${ca}/ca.pem" }` : "",
+    );
+  }
+
+  /** The same with the cluster's own CA. */
+  startWithOwnCa(): Promise<void> {
+    return this.#start('tls = { peer.authority = "cluster", api.authority = "cluster" }');
+  }
+
+  async #start(tls: string): Promise<void> {
     await this.#stop();
-    if (!this.endpoint) [this.endpoint = "", this.#peer = ""] = await freeAddresses(2);
+    if (!this.endpoint) [this.endpoint = "", this.#peer = "", this.httpAddress = ""] = await freeAddresses(3);
     const config = `
       cluster = "own"
       node_name = "n1"
       data_dir = "${this.folder}/data"
       api.listen = "${this.endpoint}"
-      http.listen = "off"
+      http.listen = "${this.httpAddress}"
       quorum = { bootstrap_expect = 1, lease = "500ms" }
-      timing = { busy_poll = "off", form_time = "100ms" }
+      timing = { busy_poll = "off", form_time = "100ms", redial_max = "200ms" }
       network = [{ name = "default", listen = "${this.#peer}" }]
-      ${ca ? `tls.api = { certificate = "${ca}/n1.pem", key = "${ca}/n1.key", client_ca = "${ca}/ca.pem" }` : ""}`;
+      ${tls}`;
     this.#process = spawn(join(PROGRAMS, "quorated"), ["--config", this.write("config", config)], { stdio: "ignore" });
     await this.command("quorum");
   }
@@ -47,11 +59,9 @@ export class OwnAgent implements AsyncDisposable {
     return output ?? "";
   }
 
-  /** Enforces rules with the account `app`. */
-  async enforce(): Promise<void> {
-    await this.command("access", "apply", "--yes", this.write("rules", 'accounts.app.may = ["see", "use"]'));
-    await this.command("access", "enforce");
-    await this.command("access", "confirm");
+  /** Adds the account `app`. */
+  async addAccount(): Promise<void> {
+    await this.command("access", "grant", "app", "see", "use");
   }
 
   /** Writes a new key of that account to the file `key`. Returns its id. */

@@ -23,7 +23,7 @@ for (const when of ["at once", "later"]) {
   }, async () => {
     await using agent = new OwnAgent();
     await agent.start();
-    await agent.enforce();
+    await agent.addAccount();
     const old = await agent.newKey();
     await using client = new q.Client({ endpoints: [agent.endpoint], keyFile: join(agent.folder, "key"), rounds: 1 });
     const session = await client.openSession({ ttlMs: 3000 });
@@ -87,4 +87,18 @@ test("renewed TLS files are used for the next connection", { timeout: LIMIT_MS }
   const both = agent.write("both.pem", fromWindows("alice.key") + fromWindows("alice.pem"));
   await using joined = new q.Client({ endpoints: [agent.endpoint], tls: { ca: tls.ca, certificate: both, key: both } });
   await joined.agent();
+});
+
+test("the file of the cluster's own CA serves as CA, certificate and key", { timeout: LIMIT_MS }, async () => {
+  await using agent = new OwnAgent();
+  await agent.startWithOwnCa();
+  const file = join(agent.folder, "app.pem");
+  await agent.command("access", "certificate", "create", "app", file, "--may=see");
+  await using client = new q.Client({ endpoints: [agent.endpoint], tls: { ca: file, certificate: file, key: file } });
+  assert.equal((await client.caller()).caller?.account, "app");
+
+  await agent.command("access", "certificate", "create", "next", file, "--may=see", "--force");
+  await agent.startWithOwnCa();
+  await until(() => client.agent().catch(() => false), "the client connects again");
+  assert.equal((await client.caller()).caller?.account, "next");
 });

@@ -1,25 +1,47 @@
 /** Signing in, actions and hidden paths on the page. The cluster has n1 with db and web, and n2, which is drained. */
 
 import assert from "node:assert/strict";
+import { userInfo } from "node:os";
 import type { Locator, Page } from "playwright-core";
-import { Client, v1 } from "quorate";
+import type { Client, v1 } from "quorate";
+import { OwnAgent } from "../cluster/own-agent.js";
 
-/** Runs the checks, and leaves the cluster in the mode `open`. A screenshot of a confirmation goes to `screenshot`. */
+/** A browser whose user may not see the cluster gets a text and the sign-in, which works over HTTPS. */
+export async function checkRefusal(page: Page): Promise<void> {
+  await using agent = new OwnAgent();
+  await agent.startWithOwnCa();
+  // The agent's own user has every right until it has an account.
+  const rules = `accounts.app.may = ["see"]\naccounts.guest = { shows = ["os:${userInfo().uid}"], may = [] }`;
+  await agent.command("access", "apply", "--yes", agent.write("rules", rules));
+  const key = await agent.command("access", "key", "create", "app");
+  for (const scheme of ["http", "https"]) {
+    await page.goto(`${scheme}://${agent.httpAddress}/`);
+    await page.getByText("The account guest may not see this cluster").waitFor();
+    await page.locator("main").waitFor({ state: "hidden" });
+  }
+  await page.getByRole("button", { name: "Sign in" }).click();
+  await page.getByLabel("Access key").fill(key.trim());
+  await page.getByRole("dialog").getByRole("button", { name: "Sign in" }).click();
+  await page.locator("#account", { hasText: "app" }).waitFor();
+  await page.locator('#nodes [data-node="n1"]').getByText("member, has quorum").waitFor();
+  await page.close();
+}
+
+/** Runs the checks as the agents' user. A screenshot of a confirmation goes to `screenshot`. */
 export async function checkAccess(page: Page, client: Client, screenshot: string | undefined): Promise<void> {
-  const rules = (anonymous: string[]) => ({
+  const rules = (bob: string[]) => ({
     accounts: [
-      { name: "admin", may: ["root"] },
       { name: "alice", may: ["see", "operate"] },
-      { name: "anonymous", may: anonymous },
-      { name: "bob", may: ["see", "operate:web"] },
+      { name: "bob", may: bob },
     ],
     spaces: [{ path: "page/lock", owner: "alice" }],
   });
-  await client.call(({ access }, how) => access.applyAccessRules({ rules: rules([]) }, how));
+  const allowBob = (...rights: string[]) =>
+    client.call(({ access }, how) => access.applyAccessRules({ rules: rules(rights) }, how));
+  await allowBob();
   const keyOf = (account: string): Promise<v1.CreateAccessKeyResponse> =>
     client.call(({ access }, how) => access.createAccessKey({ account }, how));
-  const [root, alice, bob] = [await keyOf("admin"), await keyOf("alice"), await keyOf("bob")];
-  await using admin = new Client({ endpoints: client.endpoints, key: root.secret });
+  const [alice, bob] = [await keyOf("alice"), await keyOf("bob")];
 
   const dialog = page.getByRole("dialog");
   const button = (name: string, within: Page | Locator = page): Locator =>
@@ -41,10 +63,10 @@ export async function checkAccess(page: Page, client: Client, screenshot: string
     await dialog.waitFor({ state: "detached" });
   };
 
-  await shows("account", "anonymous");
-  assert.equal(await page.locator("[data-verb]").count(), 0, "actions need a key, also in the mode open");
+  await shows("account", "root");
+  assert.equal(await page.locator("[data-verb]").count(), 0, "actions need a key, also for root");
   await signIn("wrong");
-  await dialog.getByText("not an access key").waitFor();
+  await dialog.getByText(/not an access key|BAD_KEY/).waitFor();
   await button("Cancel").click();
   await signIn(alice.secret.slice(0, -1));
   await dialog.getByText("BAD_KEY").waitFor();
@@ -67,36 +89,36 @@ export async function checkAccess(page: Page, client: Client, screenshot: string
   await service("web").getByText("on n2, ready").waitFor();
   await act("Drain", "n2", "It now runs db");
   await service("web").getByText("on n1, ready").waitFor();
+  await button("Sign out").click();
+  await shows("account", "root");
+  assert.equal(await page.evaluate(() => sessionStorage.length), 0);
+  // Only root sees the credentials in the history.
   await page
-    .locator("#timeline .entry", { hasText: /alice.*n2/ })
+    .locator("#timeline .entry", { hasText: /alice changed.*n2/ })
     .first()
     .click();
   await shows("timeline", `key:${alice.key?.keyId}`);
-  await button("Sign out").click();
-  await shows("account", "anonymous");
-  assert.equal(await page.evaluate(() => sessionStorage.length), 0);
 
   // The open page follows changes of the rules.
   await shows("locks", "page/lock");
-  await admin.call(({ access }, how) => access.setAccessMode({ mode: v1.AccessMode.ENFORCED }, how));
-  await shows("access", "anonymous may not see this cluster");
+  await allowBob("see");
+  await signIn(bob.secret);
+  await shows("access", "Some paths are hidden from bob");
+  await allowBob();
+  await shows("access", "bob may not see this cluster");
   await page.locator("main").waitFor({ state: "hidden" });
-  await admin.call(({ access }, how) => access.applyAccessRules({ rules: rules(["see"]) }, how));
-  await shows("access", "Some paths are hidden");
+  await allowBob("see", "operate:web");
+  await shows("access", "Some paths are hidden from bob");
   await page.locator("#locks", { hasText: "page/other", hasNotText: "page/lock" }).waitFor();
 
-  await signIn(bob.secret);
   await act("Stop", "web", "stay stopped");
   await service("web").getByText("stopped").waitFor();
   await page.locator('[data-node="n2"]').click();
   assert.deepEqual(await page.locator("[data-verb]").allTextContents(), ["Start"], "bob may control only web");
   await act("Start", "web", "starts web");
   await service("web").getByText("on n1, ready").waitFor();
-  await admin.call(({ access }, how) => access.revokeAccessKey({ keyId: bob.key?.keyId ?? "" }, how));
+  await client.call(({ access }, how) => access.revokeAccessKey({ keyId: bob.key?.keyId ?? "" }, how));
   await shows("access", "You were signed out");
-  await shows("access", "Some paths are hidden from anonymous");
-
-  await admin.call(({ access }, how) => access.setAccessMode({ mode: v1.AccessMode.OPEN }, how));
   await shows("locks", "page/lock");
   await page.getByText("Some paths are hidden").waitFor({ state: "detached" });
 }

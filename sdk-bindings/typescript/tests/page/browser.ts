@@ -13,7 +13,7 @@ import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { Client, type v1 } from "quorate";
-import { checkAccess } from "./access.js";
+import { checkAccess, checkRefusal } from "./access.js";
 import { checkEmptyTexts } from "./empty.js";
 import { Program } from "./program.js";
 
@@ -30,6 +30,7 @@ assert.ok(first && third);
 {
   await using browser = await launch();
   await checkEmptyTexts(() => newPage(browser), `http://${first.httpAddress}/`);
+  await checkRefusal(await newPage(browser));
 }
 
 await using client = new Client(endpoints);
@@ -216,7 +217,7 @@ function launch(): Promise<Browser> {
 }
 
 async function newPage(browser: Browser): Promise<Page> {
-  const page = await browser.newPage({ viewport: { width: 1280, height: 1000 } });
+  const page = await browser.newPage({ viewport: { width: 1280, height: 1000 }, ignoreHTTPSErrors: true });
   page.setDefaultTimeout(LIMIT_MS);
   if (process.env.QUORATE_PAGE) await servePage(page, process.env.QUORATE_PAGE);
   return page;

@@ -15,6 +15,15 @@ test("keys are sent only to this machine, or with TLS", () => {
   }
 });
 
+test("a caller without the right to see is told what helps", () => {
+  const refusal = (account: string, credential: string): string =>
+    Object.assign(new Access(), { known: create(v1.GetCallerResponseSchema, { caller: { account, credential } }) })
+      .refusal;
+  assert.match(refusal("anonymous", ""), /^This cluster is not public\. Sign in [^:]*$/);
+  assert.match(refusal("anonymous", "os:eve"), /^The OS user eve may not see .* grant os:eve see$/);
+  assert.match(refusal("jobs", "key:1"), /^The account jobs may not see .* grant jobs see$/);
+});
+
 test("actions need a key and a right", () => {
   const offered = (isSignedIn: boolean, right: string): boolean[] => {
     const access = Object.assign(new Access(), {

@@ -21,7 +21,7 @@ final class OwnAgent implements AutoCloseable {
             api.listen = "%s"
             http.listen = "off"
             quorum = { bootstrap_expect = 1, lease = "500ms" }
-            timing = { busy_poll = "off", form_time = "100ms" }
+            timing = { busy_poll = "off", form_time = "100ms", redial_max = "200ms" }
             network = [{ name = "default", listen = "%s" }]
             """;
     private static final String TLS =
@@ -44,8 +44,17 @@ final class OwnAgent implements AutoCloseable {
 
     /** Starts or restarts the agent, and waits for quorum. With the folder of an authority, it requires TLS. */
     void start(Path authority) throws Exception {
+        startWith(authority == null ? "" : TLS.formatted(authority));
+    }
+
+    /** The same with the cluster's own CA. */
+    void startWithOwnCa() throws Exception {
+        startWith("tls = { peer.authority = 'cluster', api.authority = 'cluster' }");
+    }
+
+    private void startWith(String tls) throws Exception {
         close();
-        String config = CONFIG.formatted(folder, endpoint, peer) + (authority == null ? "" : TLS.formatted(authority));
+        String config = CONFIG.formatted(folder, endpoint, peer) + tls;
         process =
                 program("quorated", List.of("--config", write("config", config).toString()));
         command("quorum");
@@ -65,12 +74,9 @@ final class OwnAgent implements AutoCloseable {
         }
     }
 
-    /** Enforces rules with the account {@code app}. */
-    void enforce() throws Exception {
-        Path rules = write("rules", "accounts.app.may = ['see', 'use']");
-        command("access", "apply", "--yes", rules.toString());
-        command("access", "enforce");
-        command("access", "confirm");
+    /** Adds the account {@code app}. */
+    void addAccount() throws Exception {
+        command("access", "grant", "app", "see", "use");
     }
 
     /** Writes a new key of that account to the file {@code key}. Returns its id. */

@@ -1,5 +1,6 @@
 package io.quorate.cluster;
 
+import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -41,7 +42,7 @@ final class RenewalTest {
     void locksAndWatchesGoOnWithANewKey(boolean revokeAtOnce) throws Exception {
         try (OwnAgent agent = new OwnAgent(folder)) {
             agent.start(null);
-            agent.enforce();
+            agent.addAccount();
             String old = agent.newKey();
             ClientOptions.Builder options =
                     ClientOptions.builder(agent.endpoint).keyFile(folder.resolve("key"));
@@ -138,6 +139,25 @@ final class RenewalTest {
         }
     }
 
+    @Test
+    void theFileOfTheOwnCaServesAsCaAndCertificateAndKey() throws Exception {
+        try (OwnAgent agent = new OwnAgent(folder)) {
+            agent.startWithOwnCa();
+            Path file = folder.resolve("app.pem");
+            agent.command("access", "certificate", "create", "app", file.toString(), "--may=see");
+            TlsOptions tls = TlsOptions.builder(file).certificate(file, file).build();
+            try (Client client =
+                    new Client(ClientOptions.builder(agent.endpoint).tls(tls).build())) {
+                assertEquals("app", client.caller().getCaller().getAccount());
+
+                agent.command("access", "certificate", "create", "next", file.toString(), "--may=see", "--force");
+                agent.startWithOwnCa();
+                awaitConnection(client);
+                assertEquals("next", client.caller().getCaller().getAccount());
+            }
+        }
+    }
+
     private Client connect(OwnAgent agent, String certificate, String key) {
         TlsOptions tls = TlsOptions.builder(folder.resolve("ca.pem"))
                 .certificate(folder.resolve(certificate), folder.resolve(key))
@@ -151,6 +171,10 @@ final class RenewalTest {
 
     private static void restart(OwnAgent agent, Path authority, Client client) throws Exception {
         agent.start(authority);
+        awaitConnection(client);
+    }
+
+    private static void awaitConnection(Client client) {
         for (int left = 20; ; left--) {
             try {
                 client.agent();
