@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import secrets
 from collections.abc import Iterator
 from pathlib import Path
@@ -11,7 +12,9 @@ from typing import Any, Literal
 from lab import Lab, Process, expect, free_port
 
 NAMES = ["n1", "n2", "n3"]
-RULES = """
+# The user of the agents would have every right without an account.
+RULES = f"""
+accounts.tester = {{ shows = ["os:{os.getuid()}"], may = [] }}
 accounts.client.may = ["see", "use"]
 accounts.other.may = ["see", "use"]
 spaces."etcd/service".owner = "client"

@@ -27,8 +27,8 @@ def test_tls(lab: Lab) -> None:
     expect_in("a transaction", refusal(cluster, cluster.command("txn"), hidden), "etcdserver: permission denied")
     wrong = cluster.command("get", "/service/a", "--password=wrong")
     expect_in("a wrong password", refusal(cluster, wrong), "etcdserver: authentication failed")
-    anonymous = ["etcdctl", f"--endpoints={cluster.urls[0]}", f"--cacert={cluster.ca}", "--command-timeout=20s"]
-    expect_in("no password", refusal(cluster, [*anonymous, "get", "/service/a"]), "etcdserver: user name is empty")
+    as_user = ["etcdctl", f"--endpoints={cluster.urls[0]}", f"--cacert={cluster.ca}", "--command-timeout=20s"]
+    expect_in("no password", refusal(cluster, [*as_user, "get", "/service/a"]), "etcdserver: permission denied")
     expect("the value after the refusals", cluster.get("/service/a"), "1")
     streams(cluster)
 
