@@ -53,7 +53,7 @@ GROUP_sdks := package-java '-j4 $(addprefix package-,$(filter-out java,$(SDKS)))
 GROUP_docs := rustdoc pages monitoring
 GROUP_etcd := etcd-programs etcd-lint etcd-comparison etcd-robustness
 GROUP_kubernetes := kubernetes etcd-kubernetes-storage
-GROUP_upgrade := upgrade
+GROUP_upgrade := upgrade kubernetes-upgrade
 GROUP_packages := packages dependencies
 GROUP_benchmarks := benchmarks
 GROUP_seeds := seeds
@@ -81,7 +81,7 @@ endif
 
 # Dozens of agents run beside the SDKs' programs, and must not have a higher priority than those.
 package-% conformance-% first-% machines-%: export QUORATE_PRIORITY := off
-conformance pages machines browser stored interface monitoring etcd-programs kubernetes: export QUORATE_PRIORITY := off
+conformance pages machines browser stored interface monitoring etcd-programs kubernetes kubernetes-upgrade: export QUORATE_PRIORITY := off
 
 ## Tools and builds
 
@@ -369,6 +369,11 @@ upgrade: programs
 	export QUORATE_PREVIOUS_PROGRAMS=$(TARGET)/previous/$(PREVIOUS)
 	tests/upgrade/build "$$QUORATE_PREVIOUS_PROGRAMS" $(PREVIOUS)
 	$(NEXTEST) $(CRATES) -E 'binary(system) & test(/^upgrade::/)' $(ARGS)
+
+kubernetes-upgrade: programs
+	needs history root python openssl kube-apiserver kubectl coredns
+	tests/upgrade/build $(TARGET)/previous/$(PREVIOUS) $(PREVIOUS)
+	tests/kubernetes/check $(BIN) $(TARGET)/previous/$(PREVIOUS)
 
 benchmarks: programs
 	needs cargo-nextest root go python-clients

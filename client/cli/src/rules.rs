@@ -1,6 +1,6 @@
 //! Access rules as operators write them. The JSON output has the same shape.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use clap::ValueEnum;
 use quorate::v1;
@@ -75,13 +75,26 @@ pub fn space_message(path: String, owner: String, group: Option<String>, others:
 
 impl Rules {
     /// Adds rights and groups to an account. A credential without an account gets one.
-    #[expect(clippy::unnecessary_wraps, reason = "the counterpart of `revoke`")]
-    pub fn grant(&mut self, GrantArgs { who, rights, groups }: &GrantArgs) -> Result<(), String> {
+    pub fn grant(&mut self, GrantArgs { who, rights, groups }: &GrantArgs) {
         let name = self.account_of(who).unwrap_or_else(|| self.add_account(who));
         let account = self.accounts.entry(name).or_default();
         account.may.extend(rights.iter().cloned());
         account.groups.extend(groups.iter().cloned());
-        Ok(())
+    }
+
+    /// Makes an account with these rights. Never changes one: its rights are those of all its credentials.
+    pub fn ensure_account(&mut self, name: &str, rights: &[String]) -> Result<(), String> {
+        let account = self
+            .accounts
+            .entry(name.to_owned())
+            .or_insert_with(|| Account { may: rights.to_vec(), ..Account::default() });
+        if BTreeSet::from_iter(&account.may) == BTreeSet::from_iter(rights) {
+            return Ok(());
+        }
+        Err(format!(
+            "the account {name:?} exists with other rights ({}), which all its certificates have: choose another name, or leave --may out",
+            account.may.join(", ")
+        ))
     }
 
     /// Takes rights and groups from an account. One that it does not have is an error, since it may be mistyped.
@@ -201,13 +214,22 @@ mod tests {
             |who: &str, right: &str| GrantArgs { who: who.into(), rights: vec![right.into()], groups: Vec::new() };
         let mut rules = Rules::parse("accounts.alice.may = ['root']").unwrap();
         for (who, right) in [("os:alice", "see"), ("os:alice", "use"), ("dns:root", "see"), ("service:web", "use")] {
-            rules.grant(&args(who, right)).unwrap();
+            rules.grant(&args(who, right));
         }
         rules.revoke(&args("os:alice", "see")).unwrap();
         let expected = "[accounts]\nalice.may = ['root']\nalice-2 = { shows = ['os:alice'], may = ['use'] }\n\
                         root-2 = { shows = ['dns:root'], may = ['see'] }\n'service:web'.may = ['use']";
         assert_eq!(rules, Rules::parse(expected).unwrap());
         assert!(rules.revoke(&args("os:alice", "sue")).is_err() && rules.revoke(&args("os:alcie", "use")).is_err());
+    }
+
+    #[test]
+    fn a_new_certificate_changes_no_account() {
+        let mut rules = Rules::default();
+        let results = ["see,use", "use,see", "see", "root"]
+            .map(|may| rules.ensure_account("app", &Vec::from_iter(may.split(',').map(Into::into))));
+        assert_eq!(results.map(|result| result.is_ok()), [true, true, false, false]);
+        assert_eq!(rules, Rules::parse("accounts.app.may = ['see', 'use']").unwrap());
     }
 
     #[test]

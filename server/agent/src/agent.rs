@@ -38,7 +38,7 @@ use quorate_agent_services::{
     self as services, Supervisor, SupervisorChannels, end_report::Reporter, keys::ServiceKeys,
 };
 use quorate_agent_sites::{ClusterAbove, ClusterBelow, SeatTls, http_address};
-use quorate_agent_tls::{ApiTls, KnownCertificates, PeerTls, secret};
+use quorate_agent_tls::{ApiTls, KnownCertificates, PeerTls, secret::ClusterSecret};
 use quorate_agent_transport::{ConnectionLimits, Connector, EndedHolder, ListenSockets, PeerCalls};
 use quorate_core::{
     Node,
@@ -416,7 +416,7 @@ pub fn check_tls_files(config: &Config) -> Result<(), AgentError> {
         let loaded = PeerTls::load(files, &level.node_name, &KnownCertificates::load(&level.data_dir));
         loaded.map_err(|source| AgentError::Tls { key, source })?;
     }
-    let secret = config.tls.secret_file.as_deref().map(secret::read_file).transpose();
+    let secret = config.tls.secret_file.as_deref().map(ClusterSecret::load).transpose();
     secret.map_err(|source| AgentError::Tls { key: "tls.peer", source })?;
     let api = config.tls.api.as_ref().map(ApiTls::load).transpose();
     api.map(drop).map_err(|source| AgentError::Tls { key: "tls.api", source })

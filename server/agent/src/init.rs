@@ -49,7 +49,12 @@ pub fn run(args: &InitArgs) -> Result<(), AgentError> {
     }
     let secret = secret_path.map(|path| Secret::find(args, path, machines.own_index == 0)).transpose()?;
     // A node that has run before has its cluster, or still has the permission. One on loopback needs none.
-    if !config.data_dir.join(store::FILE).exists() && !machines.own_address.is_loopback() {
+    let needs_permission = !config.data_dir.join(store::FILE).exists() && !machines.own_address.is_loopback();
+    // A secret that exists may be that of a running cluster, and a single machine would not wait to meet it (Q8).
+    let is_taken_over =
+        secret.as_ref().is_some_and(|secret| !secret.is_new) && (args.secret_file.is_some() || !args.force);
+    let awaits_operator = needs_permission && is_taken_over && args.machines.len() == 1;
+    if needs_permission && !awaits_operator {
         bootstrap::give_permission(&config)?;
     }
     secret.as_ref().map(Secret::install).transpose()?;
@@ -72,6 +77,9 @@ pub fn run(args: &InitArgs) -> Result<(), AgentError> {
         print_line("Start the agent:");
     }
     print_line(format_args!("  systemctl enable --now quorated    or    quorated --config {}", args.file.display()));
+    if awaits_operator {
+        print_line("The agent joins the cluster that has this secret. If there is none yet, then run: quorate form");
+    }
     Ok(())
 }
 

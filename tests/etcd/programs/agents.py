@@ -96,6 +96,7 @@ class Cluster:
 
     def start_with_own_ca(self) -> None:
         """Starts the agents with a secret, and gives etcdctl the file of the account `client`."""
+        (self.lab.folder / "secret").touch(0o600)
         (self.lab.folder / "secret").write_text(secrets.token_hex(32))
         self.flags += ["--peer-tls-authority=cluster", "--peer-tls-secret-file=secret", "--api-tls-authority=cluster"]
         for agent in self.agents:

@@ -73,6 +73,8 @@ async fn a12_a13_define_is_bound_to_user_and_service_has_own_account() {
     assert!(!format!("{:?}", web_client.values("").await.unwrap()).contains("common"));
     denied(web_client.service_output(v1::ReadServiceOutputRequest { service: "db".into(), ..<_>::default() }).await);
 
+    let grant = quorate_tests::Cli::new([n1.socket()]).run(&["access", "grant", "service:web", "operate"]).await;
+    grant.assert_exit(2, "add the rights see and use");
     denied(dev.stop_service("system").await);
     denied(dev.drain_node("n1", "").await);
     denied(dev.maintain(<_>::default()).await);

@@ -184,6 +184,21 @@ async fn a6_a_waiter_that_loses_the_space_never_gets_the_lock() {
 }
 
 #[tokio::test]
+async fn a6_a_caller_that_loses_its_right_stops_waiting_at_a_barrier() {
+    let cluster = enforced_cluster(1, RULES).await;
+    let n1 = cluster.agent("n1");
+    let bob = session(&client(n1, "bob").await).await;
+    let plan = v1::BarrierPlan { parties: Some(v1::barrier_plan::Parties::Count(2)), ..<_>::default() };
+    let arrived = async || root(n1).barrier("gate").await.unwrap_or_default().barrier.unwrap_or_default().arrived_count;
+    let (entered, ()) = tokio::join!(bob.enter_barrier("gate", plan), async {
+        wait_until("bob waits", async || arrived().await == 1).await;
+        apply(n1, &format!("{RULES}spaces.gate.owner = 'alice'")).await;
+    });
+    denied(entered);
+    assert_eq!(arrived().await, 0);
+}
+
+#[tokio::test]
 async fn an_operator_frees_all_reserved_names_only_with_access_to_all_spaces() {
     let cluster = enforced_cluster(1, &format!("{RULES}accounts.carl.may = ['operate']")).await;
     let free = |a: Attempt| async move { a.names().end_reservation(a.request(<_>::default())).await };

@@ -1,6 +1,9 @@
 //! Tests of clusters whose nodes admit each other by one secret, and of forming them once.
 
-use std::{fs, os::unix::fs::MetadataExt};
+use std::{
+    fs,
+    os::unix::fs::{MetadataExt, PermissionsExt},
+};
 
 use quorate_tests::{Agent, Cluster, MAX_WAIT, Plan, Spec, quorated, services::LONG_TIMEOUTS, wait_for, wait_until};
 
@@ -12,6 +15,7 @@ const NODES: [&str; 3] = ["n1", "n2", "n3"];
 fn set_secret(spec: &mut Spec, letter: &str) {
     let file = spec.data.with_extension("secret");
     fs::write(&file, letter.repeat(32)).unwrap();
+    fs::set_permissions(&file, PermissionsExt::from_mode(0o600)).unwrap();
     spec.flags.retain(|flag| !flag.starts_with("--peer-tls-secret-file"));
     spec.flags.push(format!("--peer-tls-secret-file={}", file.display()));
 }
@@ -74,6 +78,31 @@ async fn a20_a11_the_secret_admits_nodes_until_an_eviction_and_a_new_one_does_ag
 }
 
 #[tokio::test]
+async fn clients_keep_their_ca_when_a_voter_loses_its_disk_or_the_only_voter_restarts() {
+    let mut cluster = plan().start_with_quorum().await;
+    wait_for_key_holders(&cluster, &NODES).await;
+    let lost = wait_for_key(&cluster, "n3", "").await;
+    cluster.agent_mut("n3").sigkill();
+    fs::remove_dir_all(&cluster.agent("n3").spec().data).unwrap();
+    cluster.agent_mut("n3").restart();
+    wait_for_key(&cluster, "n3", &lost).await;
+    cluster.cli(&["n1"]).wait_for_success(&["voters", "pin", "n2"]).await;
+    wait_for_key_holders(&cluster, &["n2"]).await;
+
+    // n1 cannot store the key, so n2 leaves with the only copy.
+    let obstacle = cluster.agent("n1").spec().data.join("authority-key.quorate");
+    fs::create_dir(&obstacle).unwrap();
+    cluster.cli(&["n1"]).wait_for_success(&["voters", "pin", "n1"]).await;
+    cluster.wait_for_new_primary("n1", "n2").await;
+    cluster.stop(&["n2"]).await;
+    fs::remove_dir(obstacle).unwrap();
+    cluster.agent("n1").wait_for_log(&["lacks the key of the cluster's CA, and waits for n2"]).await;
+    cluster.agent_mut("n2").restart();
+    wait_for_key_holders(&cluster, &["n1"]).await;
+    assert_eq!(cluster.agent("n1").client().admission().await.unwrap().authority_generation, 1);
+}
+
+#[tokio::test]
 async fn q8_nodes_that_have_lost_their_disks_wait_for_an_operator_to_form_a_cluster() {
     let mut plan = plan();
     for spec in plan.specs() {
@@ -121,6 +150,32 @@ async fn init_makes_a_private_secret_keeps_it_and_refuses_a_weak_one() {
 /// Tests on machines of their own.
 mod as_root {
     use quorate_tests::{Lab, agent_program};
+
+    #[test]
+    fn q8_init_lets_a_single_machine_form_a_cluster_only_with_a_new_secret() {
+        let (lab, folder) = (Lab::new(1, 1), tempfile::tempdir().unwrap());
+        let may_form = |name: &str, more: &[&str]| {
+            let (own, mut command) = (folder.path().join(name), lab.command(1, agent_program()));
+            command.args(["init", "--name=n", &lab.address(0, 1)]).args(more);
+            assert!(
+                command
+                    .arg("--file")
+                    .arg(own.join("q.toml"))
+                    .arg("--data-dir")
+                    .arg(&own)
+                    .output()
+                    .unwrap()
+                    .status
+                    .success()
+            );
+            own.join("new-cluster").exists()
+        };
+        assert!(may_form("first", &[]));
+        assert!(!may_form(
+            "again",
+            &["--force", "--secret-file", folder.path().join("first/secret").to_str().unwrap()]
+        ));
+    }
 
     #[test]
     fn init_without_the_secret_explains_on_all_but_the_first_machine() {

@@ -25,7 +25,7 @@ async fn one_endpoint_upgrades_all_nodes_and_the_leader_goes_last() {
     assert_eq!(plan["nodes"][2]["role"], "leader", "{plan}");
     assert_eq!(plan["nodes"][0]["kept_services"][0], "web", "{plan}");
     assert_eq!(running_program(&cluster, "n1"), previous.file("quorated"), "a plan restarts nothing");
-    let restarted = cli.json_lines(&UPGRADE_ARGS).await;
+    let restarted = cli.json_lines(&[&UPGRADE_ARGS[..], &["--accept-lockout"]].concat()).await;
     let names = |all: &[serde_json::Value]| all.iter().map(|entry| entry["node_name"].clone()).collect::<Vec<_>>();
     assert_eq!(names(&restarted), names(plan["nodes"].as_array().unwrap()));
     assert!(NODES.iter().all(|node| running_program(&cluster, node) == agent_program().canonicalize().unwrap()));

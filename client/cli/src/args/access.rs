@@ -19,8 +19,8 @@ Examples:
   quorate access apply rules.toml --dry-run";
 
 const GRANT_EXAMPLES: &str = "\
-Rights: see, use, operate, operate:SERVICE, define:USER, root. A caller with an account has only
-its rights, and no longer those of the group `quorate` or of a service without an account.
+Rights: see, use, operate, operate:SERVICE, define:USER, root. An account replaces the default
+rights of a service or a member of the group `quorate`, so their first grant must include see and use.
 
 Examples:
   quorate access grant os:alice see use
@@ -156,7 +156,7 @@ pub enum CertificateAction {
         account: String,
         /// The file to write, which only its owner can read; - for standard output
         file: PathBuf,
-        /// Also give the account these rights, such as see,use
+        /// Make the account, with these rights, such as see,use. One that exists must have exactly these
         #[arg(long, value_name = "RIGHT", value_delimiter = ',')]
         may: Vec<String>,
         /// How long the certificate is valid, 1s to 3660d

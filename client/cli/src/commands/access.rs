@@ -41,8 +41,8 @@ pub async fn run(mut app: App, action: Option<AccessAction>) -> Result<(), Failu
             let rules = Some(read_rules(&file)?.into());
             apply(app, v1::ApplyAccessRulesRequest { rules, dry_run, expected_revision }, yes).await
         }
-        AccessAction::Grant(args) => super::grant::run(app, &args, Rules::grant).await,
-        AccessAction::Revoke(args) => super::grant::run(app, &args, Rules::revoke).await,
+        AccessAction::Grant(args) => super::grant::grant(app, &args).await,
+        AccessAction::Revoke(args) => super::grant::revoke(app, &args).await,
         AccessAction::Enforce => set_mode(app, AccessMode::Enforced).await,
         AccessAction::Open => set_mode(app, AccessMode::Open).await,
         AccessAction::Confirm => {

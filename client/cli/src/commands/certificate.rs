@@ -12,12 +12,11 @@ use serde_json::json;
 
 use super::grant;
 use crate::app::App;
-use crate::args::{CertificateAction, GrantArgs};
+use crate::args::CertificateAction;
 use crate::failure::Failure;
 use crate::files::{self, unusable};
 use crate::formatting::{escape, rfc3339};
 use crate::json::access as json;
-use crate::rules::Rules;
 
 const KEY_BEGIN: &str = "-----BEGIN PRIVATE KEY-----";
 const CERTIFICATE_BEGIN: &str = "-----BEGIN CERTIFICATE-----";
@@ -31,8 +30,8 @@ pub async fn run(app: App, action: CertificateAction) -> Result<(), Failure> {
                 // A cluster without a CA fails here, before the rules change.
                 let authority = authority(&app).await?;
                 if !may.is_empty() {
-                    let args = GrantArgs { who: account.clone(), rights: may, groups: Vec::new() };
-                    grant::change(&app.client, &args, Rules::grant).await?;
+                    grant::change(&app.client, |rules| rules.ensure_account(&account, &may).map_err(Failure::Usage))
+                        .await?;
                 }
                 let response = app.client.create_certificate(&account, &request, ttl).await?;
                 output.write_all((key_pair.serialize_pem() + &response.certificate + &authority).as_bytes())?;
@@ -92,7 +91,10 @@ async fn usage(app: &App, name: &str) -> String {
             "  export QUORATE_ENDPOINTS={endpoint} QUORATE_TLS_CA={file} QUORATE_TLS_CERTIFICATE={file} QUORATE_TLS_KEY={file}"
         ),
         format!("  grpcurl -cacert {file} -cert {file} -key {file} {endpoint} quorate.v1.AccessService/GetCaller"),
-        format!("  etcdctl --cacert {file} --cert {file} --key {file} --endpoints https://{host}:2379 get KEY"),
+        // etcd takes no file with a private key as its CA.
+        format!(
+            "  sed -n '/BEGIN CERT/,$p' {file} >quorate-ca.pem && etcdctl --cacert quorate-ca.pem --cert {file} --key {file} --endpoints https://{host}:2379 get KEY"
+        ),
         format!("  Client(ClientOptions([{endpoint:?}], tls=TlsOptions({name:?}, {name:?}, {name:?})))"),
     ];
     if agent.api_address.parse().is_ok_and(|address: SocketAddr| address.ip().is_loopback()) {

@@ -77,12 +77,22 @@ pub async fn evict(mut app: App, args: EvictArgs) -> Result<(), Failure> {
             " It counts as lost: its services may be killed{fencing}. `quorate drain {name} --reason eviction` moves them in order first."
         );
     }
+    // Without quorum there is no answer, and an eviction must not wait for that.
+    let has_authority = tokio::time::timeout(std::time::Duration::from_secs(1), app.client.admission())
+        .await
+        .is_ok_and(|answer| answer.is_ok());
+    let secret = if has_authority {
+        "\nThe cluster's secret ends: further machines need an invitation, or a new secret."
+    } else {
+        ""
+    };
+    question += secret;
     let end_quorum = confirm_departure(&question, loss, args.yes, args.end_quorum)?;
     let request = v1::EvictNodeRequest { node_name: args.node.clone(), reason: args.reason, end_quorum };
     let response = app.client.evict_with(request).await.map_err(map_quorum_refusal)?;
     let header = response.header.as_ref().map(Header::from);
     let change = MembershipChange { action: "evict", node_name: args.node, header, confirmed: None };
-    report(&mut app, &change, &format!("{name} is evicted; a view without {name} follows"))
+    report(&mut app, &change, &format!("{name} is evicted; a view without {name} follows{secret}"))
 }
 
 /// Lifts an eviction.

@@ -218,6 +218,20 @@ impl Permit {
         lock(call).recheck(rules)
     }
 
+    /// Waits until a change of the rules refuses the call, and returns the reason.
+    pub async fn until_refused(&self) -> AccessError {
+        if let Some(mut rules) = self.with_state(|call| call.gate.rules.watch()) {
+            while let Ok(current) =
+                rules.wait_for(|now| now.revision > self.rules_revision()).await.map(|now| now.clone())
+            {
+                if let Some(Err(error)) = self.with_state(|call| call.recheck(current)) {
+                    return error;
+                }
+            }
+        }
+        std::future::pending().await
+    }
+
     /// Returns the paths that the caller may see.
     #[must_use]
     pub fn path_filter(&self) -> PathFilter {

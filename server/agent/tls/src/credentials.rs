@@ -45,6 +45,8 @@ struct State {
     /// The certificate of the API, and its hosts.
     api: (Option<Arc<CertifiedKey>>, Vec<String>),
     registry: Arc<Registry>,
+    /// Whether the node has quorum, and the number of nodes that form the cluster.
+    quorum: (bool, usize),
     is_dirty: bool,
 }
 
@@ -66,8 +68,16 @@ impl Credentials {
         let api = (certified_key(&key, api_chain).ok(), api_hosts);
         let joining = (joining_key, joining_secret_hash);
         let (certified, registry) = (certified_key(&key, chain).ok(), Arc::new(registry.unwrap_or_default()));
-        let state =
-            Arc::new(Mutex::new(State { key, joining, certified, voucher: None, api, registry, is_dirty: false }));
+        let state = Arc::new(Mutex::new(State {
+            key,
+            joining,
+            certified,
+            voucher: None,
+            api,
+            registry,
+            quorum: (false, 0),
+            is_dirty: false,
+        }));
         Ok(Self {
             folder: folder.into(),
             state,
@@ -143,10 +153,22 @@ impl Credentials {
     ) -> Result<(), rustls::Error> {
         let (registry, evicted) = (self.registry(), self.evicted());
         trust::verify_with_registry(&registry, &evicted, certificate, intermediates).or_else(|refusal| {
-            let own = self.secret.as_ref().map(|secret| (secret, self.certified().is_some()));
+            let (is_certified, (has_quorum, founders)) = (self.certified().is_some(), lock(&self.state).quorum);
+            // A member without quorum may have missed an eviction. The last founders must get in all the same, to give it quorum.
+            let is_forming = registry.keys.len() < founders && registry.secrets.iter().all(|known| !known.ended);
+            let own = self
+                .secret
+                .as_ref()
+                .filter(|_| !is_certified || has_quorum || is_forming)
+                .map(|secret| (secret, is_certified));
             own.and_then(|own| trust::verify_with_secret(own, &registry, &evicted, certificate, intermediates))
                 .unwrap_or(Err(refusal))
         })
+    }
+
+    /// Sets whether the node has quorum. `founders` is the number of nodes that form the cluster.
+    pub fn set_quorum(&self, has_quorum: bool, founders: usize) {
+        lock(&self.state).quorum = (has_quorum, founders);
     }
 
     /// Sets all evictions that the node knows. They apply at once, even without quorum (A11).

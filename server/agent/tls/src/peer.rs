@@ -7,10 +7,7 @@ use quorate_core::types::NodeName;
 use quorate_tls::{FileError, Pair, Renewed};
 use rustls::{ClientConfig, ServerConfig};
 
-use super::{
-    ChainExpiry, KnownCertificates, PeerConfigs, issued, load_peer_configs,
-    secret::{self, ClusterSecret},
-};
+use super::{ChainExpiry, KnownCertificates, PeerConfigs, issued, load_peer_configs, secret::ClusterSecret};
 use crate::{Credentials, SetupError};
 
 /// TLS between nodes, for both ends.
@@ -40,8 +37,8 @@ impl PeerTls {
         let source = match &config.peer {
             Some(files) => Self::load(files, node, known)?.source,
             None if config.own_authority => {
-                let secret = config.secret_file.as_deref().map(secret::read_file).transpose()?;
-                Source::ClusterCa(Credentials::load(folder, secret.as_deref().map(ClusterSecret::new))?)
+                let secret = config.secret_file.as_deref().map(ClusterSecret::load).transpose()?;
+                Source::ClusterCa(Credentials::load(folder, secret)?)
             }
             None => return Ok(None),
         };

@@ -115,6 +115,7 @@ pub fn apply(registry: &mut Registry, change: Kind, is_evicted: impl Fn(&str) ->
         return Ok(false);
     }
     registry.revision += u64::from(!matches!(change, Kind::Secret(_)));
+    let is_by_secret = matches!(&change, Kind::Enrol(new) if !new.secret_hash.is_empty());
     match change {
         Kind::Invite(new) => {
             registry.invitations.retain(|open| open.node != new.node && is_valid(open, new.unix_millis));
@@ -123,8 +124,14 @@ pub fn apply(registry: &mut Registry, change: Kind, is_evicted: impl Fn(&str) ->
         }
         Kind::Cancel(node) => registry.invitations.retain(|open| open.node != node),
         Kind::Join(new) | Kind::Enrol(new) => {
-            if recorded_key(registry, &new.node).is_some() {
-                remove(registry, |node| node == new.node);
+            match recorded_key(registry, &new.node) {
+                None => {}
+                // The lost disk has the secret too, so a new CA would keep nobody out. The node stays a holder until it is evicted.
+                Some(_) if is_by_secret => {
+                    registry.keys.retain(|key| key.node != new.node);
+                    registry.least_revision = registry.revision;
+                }
+                Some(_) => remove(registry, |node| node == new.node),
             }
             registry.invitations.retain(|open| open.node != new.node);
             let index = registry.keys.partition_point(|key| key.node < new.node);

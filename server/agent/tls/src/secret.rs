@@ -3,7 +3,7 @@
 //! The secret is never sent. A node makes a *voucher*: a certificate for its own key, whose serial number is a keyed hash of its name
 //! and that key. The TLS handshake proves that it owns the key, so a voucher is of no use to anybody else.
 
-use std::{fs::File, io::Read, path::Path};
+use std::{fs::File, io::Read, os::unix::fs::MetadataExt, path::Path};
 
 use quorate_tls::FileError;
 use ring::hmac;
@@ -20,6 +20,7 @@ use super::{
 const MIN_CHARS: usize = 32;
 /// Maximum bytes of the file.
 const MAX_FILE_BYTES: u64 = 4096;
+const OTHERS_MAY_READ_OR_WRITE: u32 = 0o006;
 /// First byte of the serial number of a voucher.
 const SERIAL_MARK: u8 = 3;
 /// Bytes of the keyed hash in a serial number, which has at most 20.
@@ -64,9 +65,23 @@ pub fn read_file(path: &Path) -> Result<String, FileError> {
 }
 
 impl ClusterSecret {
+    /// Reads the secret of an agent.
+    ///
+    /// # Errors
+    /// [`FileError`] when the file cannot be read, has no secret, or is open to all users.
+    pub fn load(path: &Path) -> Result<Self, FileError> {
+        let text = read_file(path)?;
+        if path.metadata().is_ok_and(|file| file.mode() & OTHERS_MAY_READ_OR_WRITE != 0) {
+            return Err(unusable(
+                path,
+                &"all users may read or change it, and so become root of the cluster: run `chmod 600` on it",
+            ));
+        }
+        Ok(Self::new(&text))
+    }
+
     /// Returns the secret with this text.
-    #[must_use]
-    pub fn new(text: &str) -> Self {
+    fn new(text: &str) -> Self {
         Self(hmac::Key::new(hmac::HMAC_SHA256, text.as_bytes()))
     }
 
@@ -168,6 +183,33 @@ mod tests {
         registry::revoke(&mut registry, vec!["n3".into()]);
         member.update_registry(Arc::new(registry));
         assert!(is_refused().await);
+    }
+
+    #[test]
+    fn a11_a_member_without_quorum_accepts_only_the_vouchers_of_missing_founders() {
+        let [(member, _), (new, _)] = [node("n1", "ours"), node("n9", "ours")];
+        member.install(vec![member.shown().unwrap().cert[0].to_vec()]).unwrap();
+        member.update_registry(Arc::new(Registry {
+            revision: 1,
+            keys: vec![<_>::default(); 2],
+            ..Registry::default()
+        }));
+        let admits = |(has_quorum, founders)| {
+            member.set_quorum(has_quorum, founders);
+            check(&member, &new.shown().unwrap().cert).is_ok()
+        };
+        assert_eq!([(true, 2), (false, 2), (false, 3)].map(admits), [true, false, true]);
+    }
+
+    #[test]
+    fn a_secret_that_all_users_can_read_is_refused() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, generate()).unwrap();
+        let loads = |mode| {
+            std::fs::set_permissions(&file, std::os::unix::fs::PermissionsExt::from_mode(mode)).unwrap();
+            ClusterSecret::load(file.path()).is_ok()
+        };
+        assert_eq!([0o600, 0o440, 0o644].map(loads), [true, true, false]);
     }
 
     #[test]

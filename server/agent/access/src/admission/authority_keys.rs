@@ -32,6 +32,10 @@ impl AuthorityKeys {
         lock(&self.keys).iter().find(|key| x509::is_key_of(key, certificate)).cloned()
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        lock(&self.keys).is_empty()
+    }
+
     /// Stores exactly these keys. Without keys there is no file.
     pub(super) async fn store(&self, keys: Vec<Vec<u8>>) -> Result<(), String> {
         if *lock(&self.keys) == keys {

@@ -107,7 +107,7 @@ impl Issuer {
             registry::is_secret_ended(&registry, &secret_id, |node| self.credentials.evicted().contains(node));
         // An eviction ends only the secrets that are recorded.
         if has_secret && registry.generation > 0 {
-            self.change(Kind::Secret(secret_id), None).await?;
+            self.change(Kind::Secret(secret_id.clone()), None).await?;
         }
         // The handshake has checked the secret. While plain text is accepted, membership itself is the proof. The leader needs none.
         let is_open = self.mode != PeerMode::Require && registry::recorded_key(&registry, &node).is_none();
@@ -125,7 +125,7 @@ impl Issuer {
         }
         if certificate.is_empty() && is_proven {
             self.signing_key(&registry)?;
-            self.change(Kind::Enrol(recorded_key(&node, &key, Vec::new())), None).await?;
+            self.change(Kind::Enrol(recorded_key(&node, &key, secret_id)), None).await?;
         }
         self.certify(&node, &key, Claims::parse(&certificate), revision)
     }

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
+use quorate_agent_config::PeerMode;
 use quorate_agent_host::{dns::Dns, problems::Subject};
 use quorate_agent_runtime::driver::Handle;
 use quorate_agent_tls::{PeerTls, registry, x509};
@@ -28,13 +29,25 @@ const PROBLEM_KEY: &str = "authority";
 pub(super) async fn run(issuer: &Issuer, context: &Context, tls: &PeerTls, dns: &Dns) {
     let distributor = KeyDistributor { issuer, handle: &context.handle, tls, dns };
     let (mut quorum, mut log_registry) = (context.handle.watch_quorum(), issuer.log_registry.clone());
-    let mut failing_since: Option<Instant> = None;
+    let (mut failing_since, mut view): (Option<Instant>, _) = (None, None);
+    let mut last_logged = String::new();
     while let Ok(status) = context.handle.quorum().await {
+        // A holder that has just returned gets the whole time to answer.
+        let current = context.handle.view().view.map(|view| view.id.clone());
+        if std::mem::replace(&mut view, current) != view {
+            failing_since = None;
+        }
         let failed_for = failing_since.map(|since| since.elapsed()).unwrap_or_default();
         match distributor.run_round(&status, failed_for >= FETCH_TIMEOUT).await {
             Ok(()) => {
                 failing_since = None;
                 context.problems.end(Subject::Certificate, PROBLEM_KEY);
+            }
+            // While a cluster moves to TLS, the CA waits for the last node. `quorate upgrade` would stop at a problem.
+            Err(error) if issuer.mode != PeerMode::Require && issuer.registry().generation == 0 => {
+                if std::mem::replace(&mut last_logged, error) != last_logged {
+                    tracing::info!("{last_logged}");
+                }
             }
             Err(error) if failed_for >= PROBLEM_DELAY => {
                 context.problems.begin(Subject::Certificate, PROBLEM_KEY, error)
@@ -64,7 +77,11 @@ impl KeyDistributor<'_> {
             return Ok(());
         }
         if status.voters.iter().all(|voter| voter.name != *me) {
-            return keys.store(Vec::new()).await;
+            // The successor of the only voter gets the key from here.
+            let is_handed_over = async || {
+                ask(self.handle, None, RequestKind::Read(true), None).await.is_ok_and(|read| !read.root.is_empty())
+            };
+            return if !keys.is_empty() && is_handed_over().await { keys.store(Vec::new()).await } else { Ok(()) };
         }
         let registry = self.issuer.registry();
         if status.leader.as_ref() != Some(me) {
@@ -85,9 +102,23 @@ impl KeyDistributor<'_> {
         match self.ensure_key(&registry).await {
             Ok(key) if registry.exposed => self.rotate(&registry, Some(key)).await,
             Ok(_) => Ok(()),
+            // Clients cannot follow a CA that the old one has not signed, so it is the last resort.
+            Err(_) if let Some(holder) = self.absent_holder(&registry) => Err(format!(
+                "the leader lacks the key of the cluster's CA, and waits for {holder}: start that node. If it is gone for good, \
+                 run `quorate evict {holder} --reason gone`, and give all clients the new CA"
+            )),
             Err(_) if has_timed_out => self.rotate(&registry, None).await,
             Err(error) => Err(error),
         }
+    }
+
+    /// Returns a node that may have the key, and is not a member now. The key of an exposed CA is not worth the wait.
+    fn absent_holder<'r>(&self, registry: &'r Registry) -> Option<&'r String> {
+        let view = self.handle.view().view;
+        let is_member = |holder: &str| {
+            view.iter().flat_map(|view| &view.members).any(|member| member.identity.name.as_str() == holder)
+        };
+        registry.holders.iter().find(|holder| !registry.exposed && !is_member(holder))
     }
 
     /// Checks that all nodes with a log are configured for the cluster's own CA.

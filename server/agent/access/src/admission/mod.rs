@@ -43,6 +43,8 @@ pub struct PreparedAdmission {
     dns: Dns,
     /// The hosts for the certificate of the API, if the CA issues one.
     api_hosts: Option<Vec<String>>,
+    /// The number of nodes that form the cluster.
+    founders: usize,
 }
 
 /// The running parts of the agent that the tasks of admission use.
@@ -75,7 +77,8 @@ pub fn prepare(
     credentials.set_evictions(&durable.evictions);
     let issuer = consensus_handle.install_issuer(|consensus| Issuer::new(config, consensus, credentials.clone()));
     let api_hosts = config.tls.api_authority.then(|| api_certificate::hosts(config));
-    Ok(Some(PreparedAdmission { issuer, tls: tls.clone(), dns: Dns::new(&config.discovery.dns_servers), api_hosts }))
+    let (dns, founders) = (Dns::new(&config.discovery.dns_servers), config.quorum.bootstrap_expect);
+    Ok(Some(PreparedAdmission { issuer, tls: tls.clone(), dns, api_hosts, founders }))
 }
 
 impl PreparedAdmission {
@@ -87,13 +90,23 @@ impl PreparedAdmission {
         runtime: &Runtime,
         cancel: &CancellationToken,
     ) {
-        let Self { issuer, tls, dns, api_hosts } = self;
+        let Self { issuer, tls, dns, api_hosts, founders } = self;
         runtime.spawn(cancel.clone().run_until_cancelled_owned(async move {
             tokio::join!(
                 renewal::run(&issuer, &context, api_hosts.as_deref()),
                 key_distribution::run(&issuer, &context, &tls, &dns),
+                follow_quorum(&issuer, &context.handle, founders),
                 port::serve(&issuer, &context.handle, calls),
             )
         }));
+    }
+}
+
+/// Tells the handshakes whether this node has quorum.
+async fn follow_quorum(issuer: &Issuer, handle: &Handle, founders: usize) {
+    let mut quorum = handle.watch_quorum();
+    quorum.mark_changed();
+    while quorum.changed().await.is_ok() {
+        issuer.credentials.set_quorum(quorum.borrow_and_update().granted.is_some(), founders);
     }
 }

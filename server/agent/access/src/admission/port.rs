@@ -54,10 +54,10 @@ pub(super) async fn serve(issuer: &Issuer, handle: &Handle, calls: mpsc::Receive
 }
 
 /// Gives the key of the CA to a voter that the log names as its holder. Any other caller gets the transient
-/// `NotReady`, since this node's copy of the log may only be behind the caller's.
+/// `NotReady`. The registry is the leader's, since this node may have lost its vote and its log.
 async fn share_key(issuer: &Issuer, handle: &Handle, caller: &str, generation: u64) -> AdmissionResult {
     let voters = handle.quorum().await.map_err(|_| Refusal::Unavailable)?.voters;
-    let registry = issuer.registry();
+    let registry = ask(handle, None, Kind::Read(true), None).await?.registry.unwrap_or_default();
     let is_allowed = registry.generation == generation
         && registry.holders.iter().any(|holder| holder == caller)
         && voters.iter().any(|voter| voter.name.as_str() == caller)

@@ -108,9 +108,13 @@ fn report(issuer: &Issuer, context: &Context, failure: Option<Refusal>) {
     }
     let describe = |refusal| refusal::text(refusal, issuer.me.as_str());
     let text = match (failure, until) {
+        // While a cluster moves to TLS, the CA waits for the last node. `quorate upgrade` would stop at a problem.
+        (Some(failure), None) if issuer.mode != PeerMode::Require && refusal::is_transient(failure) => {
+            return context.problems.end(Subject::Certificate, RENEWAL_PROBLEM);
+        }
         (Some(Refusal::Unavailable), None) if issuer.credentials.secret_id().is_some() => {
-            "this node has no certificate yet, and gets one when it has quorum. If peers refuse it, they have another secret, or \
-             an eviction has ended this one"
+            "this node has no certificate yet, and gets one when it has quorum. If members refuse it, they have no quorum or \
+             another secret, or an eviction has ended this one"
                 .to_owned()
         }
         // The node reaches no leader because it has no certificate.

@@ -97,7 +97,7 @@ async fn get(caller: &Caller) -> Result<GetAdmissionResponse, ApiError> {
         node_name: key.node.clone(),
         fingerprint: hex(&key.fingerprint),
         admit_time: timestamp(key.unix_millis),
-        invited: !key.secret_hash.is_empty(),
+        invited: !key.secret_hash.is_empty() && registry.secrets.iter().all(|known| known.id != key.secret_hash),
         had_authority_key: registry.holders.contains(&key.node),
     });
     let invitation = |open: &OpenInvitation| NodeInvitation {

@@ -58,7 +58,7 @@ impl Caller {
         }
     }
 
-    /// Makes a request that may queue behind other clients, for as long as the caller waits.
+    /// Makes a request that may queue behind other clients, for as long as the caller waits and the rules allow it.
     ///
     /// # Errors
     /// As [`Self::coordinate`].
@@ -68,10 +68,20 @@ impl Caller {
         id: Option<Arc<str>>,
         act: Act,
     ) -> Result<CoordinationResult, ApiError> {
-        tokio::select! {
-            result = self.send_and_retry(request(session, id, act), WaitUntil::Granted) => result,
-            () = self.stopping.cancelled() => Err(ApiError::Stopping),
+        // The primary takes refused sessions out of the queues of names by itself.
+        let withdrawal =
+            if let Act::Enter { path, .. } = &act { Some(Act::Leave { path: path.clone() }) } else { None };
+        let refusal = tokio::select! {
+            biased;
+            result = self.send_and_retry(request(session, id, act), WaitUntil::Granted) => return result,
+            () = self.stopping.cancelled() => return Err(ApiError::Stopping),
+            refusal = self.permit.until_refused() => refusal,
+        };
+        if let Some(leave) = withdrawal {
+            // The barrier may have opened meanwhile.
+            drop(Box::pin(Caller::system(&self.context).coordinate(session, None, leave)).await);
         }
+        Err(refusal.into())
     }
 
     /// Sends a request and waits for the answer. Retries if this agent has missed the outcome; the request id makes
