@@ -70,6 +70,8 @@ async fn a12_a13_define_is_bound_to_user_and_service_has_own_account() {
     web_client.put_value("services/web/a", "1").await.unwrap();
     root(n1).put_value("common", "1").await.unwrap();
     assert!(denied(web_client.value("common").await).contains("grant service:web see use"));
+    let on_socket = quorate::Client::new(options(&n1.socket()).key(key)).unwrap();
+    denied(on_socket.value("common").await);
     assert!(!format!("{:?}", web_client.values("").await.unwrap()).contains("common"));
     denied(web_client.service_output(v1::ReadServiceOutputRequest { service: "db".into(), ..<_>::default() }).await);
 

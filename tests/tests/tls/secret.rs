@@ -64,6 +64,16 @@ async fn a20_a11_the_secret_admits_nodes_until_an_eviction_and_a_new_one_does_ag
     renamed.wait_for_log(&["given up", "revoked"]).await;
     cluster.agree(&NODES).await;
 
+    // Without its data folder, a member does not trust the ended secret either.
+    let n3 = cluster.agent_mut("n3");
+    wait_until("n3 notes the end", async || n3.spec().data.with_extension("secret.ended").exists()).await;
+    let mut twin = n3.spec().clone();
+    (twin.data, twin.log) = (twin.data.with_extension("new"), twin.log.with_extension("new-log"));
+    n3.terminate().await;
+    Agent::start(twin).wait_for_log(&["this node has no certificate", "quorate node invite n3"]).await;
+    n3.restart();
+    cluster.quorum_all().await;
+
     for name in NODES {
         let agent = cluster.agent_mut(name);
         agent.terminate().await;

@@ -106,9 +106,9 @@ pub(super) async fn authenticate(gate: &Gate, headers: &HeaderMap, extensions: &
         // credentials.
         Some(key) if key.starts_with(keys::SERVICE_PREFIX) => {
             if let Some(service) = gate.options.service_keys.credential(key).filter(|_| is_local) {
-                let shows = &mut Arc::make_mut(&mut auth.credentials).shows;
+                let Credentials { shows, is_owner, .. } = Arc::make_mut(&mut auth.credentials);
                 shows.insert(shows.iter().take_while(|auth| !auth.starts_with("os:")).count(), service);
-                is_service = true;
+                (is_service, *is_owner) = (true, false);
             }
         }
         Some(key) if !key.starts_with(keys::ACCOUNT_PREFIX) => auth.has_other_token = true,

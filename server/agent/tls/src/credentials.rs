@@ -68,6 +68,8 @@ impl Credentials {
         let api = (certified_key(&key, api_chain).ok(), api_hosts);
         let joining = (joining_key, joining_secret_hash);
         let (certified, registry) = (certified_key(&key, chain).ok(), Arc::new(registry.unwrap_or_default()));
+        let is_ended =
+            secret.as_ref().is_some_and(|secret| registry::is_secret_ended(&registry, &secret.id(), |_| false));
         let state = Arc::new(Mutex::new(State {
             key,
             joining,
@@ -83,7 +85,7 @@ impl Credentials {
             state,
             evicted: watch::Sender::default(),
             secret,
-            is_secret_ended: <_>::default(),
+            is_secret_ended: watch::Sender::new(is_ended),
         })
     }
 
@@ -110,13 +112,18 @@ impl Credentials {
         self.secret.as_ref().map(ClusterSecret::id)
     }
 
+    /// Waits until the copy of the registry says that the secret has ended.
+    pub async fn until_secret_ends(&self) {
+        drop(self.is_secret_ended.subscribe().wait_for(|is_ended| *is_ended).await);
+    }
+
     /// Waits until a peer that the secret has admitted must go: the secret has ended, and the peer's key is not recorded.
     pub async fn until_refused(&self, certificate: &CertificateDer<'_>) {
         let is_voucher = |claims: &x509::Claims| {
             self.secret.as_ref().is_some_and(|secret| secret.vouches_for(claims, std::iter::once(certificate)))
         };
         if x509::Claims::parse(certificate).as_ref().is_some_and(is_voucher) {
-            drop(self.is_secret_ended.subscribe().wait_for(|is_ended| *is_ended).await);
+            self.until_secret_ends().await;
             if self.check(certificate, &[]).is_err() {
                 return;
             }

@@ -37,7 +37,7 @@ impl PeerTls {
         let source = match &config.peer {
             Some(files) => Self::load(files, node, known)?.source,
             None if config.own_authority => {
-                let secret = config.secret_file.as_deref().map(ClusterSecret::load).transpose()?;
+                let secret = config.secret_file.as_deref().map(ClusterSecret::load).transpose()?.flatten();
                 Source::ClusterCa(Credentials::load(folder, secret)?)
             }
             None => return Ok(None),

@@ -3,8 +3,14 @@
 //! The secret is never sent. A node makes a *voucher*: a certificate for its own key, whose serial number is a keyed hash of its name
 //! and that key. The TLS handshake proves that it owns the key, so a voucher is of no use to anybody else.
 
-use std::{fs::File, io::Read, os::unix::fs::MetadataExt, path::Path};
+use std::{
+    fs::{self, File},
+    io::{self, Read, Write},
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+};
 
+use quorate_atomic_file::Draft;
 use quorate_tls::FileError;
 use ring::hmac;
 use rustls::pki_types::CertificateDer;
@@ -64,12 +70,27 @@ pub fn read_file(path: &Path) -> Result<String, FileError> {
     read_text(File::open(path).map_err(|error| FileError::Read { path: path.into(), why: error.to_string() })?, path)
 }
 
+/// Notes beside the file of a secret that the one with this id has ended. A node that then loses its data folder would otherwise trust the
+/// evicted machine again.
+///
+/// # Errors
+/// The error of the system, as in a folder that is read-only.
+pub fn mark_ended(path: &Path, id: &[u8]) -> io::Result<()> {
+    let draft = Draft::of(&mark_path(path))?;
+    writeln!(draft.file(), "{}", x509::hex(id))?;
+    draft.commit(true)
+}
+
+fn mark_path(secret: &Path) -> PathBuf {
+    secret.with_added_extension("ended")
+}
+
 impl ClusterSecret {
-    /// Reads the secret of an agent.
+    /// Reads the secret of an agent; none if it is [marked](mark_ended) as ended.
     ///
     /// # Errors
     /// [`FileError`] when the file cannot be read, has no secret, or is open to all users.
-    pub fn load(path: &Path) -> Result<Self, FileError> {
+    pub fn load(path: &Path) -> Result<Option<Self>, FileError> {
         let text = read_file(path)?;
         if path.metadata().is_ok_and(|file| file.mode() & OTHERS_MAY_READ_OR_WRITE != 0) {
             return Err(unusable(
@@ -77,7 +98,8 @@ impl ClusterSecret {
                 &"all users may read or change it, and so become root of the cluster: run `chmod 600` on it",
             ));
         }
-        Ok(Self::new(&text))
+        let mark = fs::read_to_string(mark_path(path)).unwrap_or_default();
+        Ok(Some(Self::new(&text)).filter(|secret| mark.trim() != x509::hex(&secret.id())))
     }
 
     /// Returns the secret with this text.
@@ -204,9 +226,9 @@ mod tests {
     #[test]
     fn a_secret_that_all_users_can_read_is_refused() {
         let file = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(&file, generate()).unwrap();
+        fs::write(&file, generate()).unwrap();
         let loads = |mode| {
-            std::fs::set_permissions(&file, std::os::unix::fs::PermissionsExt::from_mode(mode)).unwrap();
+            fs::set_permissions(&file, std::os::unix::fs::PermissionsExt::from_mode(mode)).unwrap();
             ClusterSecret::load(file.path()).is_ok()
         };
         assert_eq!([0o600, 0o440, 0o644].map(loads), [true, true, false]);

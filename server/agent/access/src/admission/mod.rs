@@ -22,15 +22,15 @@ mod renewal;
 #[cfg(test)]
 mod tests;
 
-use std::sync::Arc;
+use std::{path::PathBuf, sync::Arc};
 
 use quorate_agent_config::Config;
 use quorate_agent_host::{dns::Dns, problems::Problems};
 use quorate_agent_runtime::{consensus::ConsensusHandle, driver::Handle, metrics::Metrics};
-use quorate_agent_tls::{PeerTls, SetupError};
+use quorate_agent_tls::{PeerTls, SetupError, secret};
 use quorate_agent_transport::AdmissionCall;
 use quorate_core::DurableState;
-use tokio::{runtime::Handle as Runtime, sync::mpsc};
+use tokio::{runtime::Handle as Runtime, sync::mpsc, task::spawn_blocking};
 use tokio_util::sync::CancellationToken;
 
 pub use self::{ask::ask, issuer::Issuer};
@@ -45,6 +45,7 @@ pub struct PreparedAdmission {
     api_hosts: Option<Vec<String>>,
     /// The number of nodes that form the cluster.
     founders: usize,
+    secret_file: Option<PathBuf>,
 }
 
 /// The running parts of the agent that the tasks of admission use.
@@ -78,7 +79,14 @@ pub fn prepare(
     let issuer = consensus_handle.install_issuer(|consensus| Issuer::new(config, consensus, credentials.clone()));
     let api_hosts = config.tls.api_authority.then(|| api_certificate::hosts(config));
     let (dns, founders) = (Dns::new(&config.discovery.dns_servers), config.quorum.bootstrap_expect);
-    Ok(Some(PreparedAdmission { issuer, tls: tls.clone(), dns, api_hosts, founders }))
+    Ok(Some(PreparedAdmission {
+        issuer,
+        tls: tls.clone(),
+        dns,
+        api_hosts,
+        founders,
+        secret_file: config.tls.secret_file.clone(),
+    }))
 }
 
 impl PreparedAdmission {
@@ -90,12 +98,13 @@ impl PreparedAdmission {
         runtime: &Runtime,
         cancel: &CancellationToken,
     ) {
-        let Self { issuer, tls, dns, api_hosts, founders } = self;
+        let Self { issuer, tls, dns, api_hosts, founders, secret_file } = self;
         runtime.spawn(cancel.clone().run_until_cancelled_owned(async move {
             tokio::join!(
                 renewal::run(&issuer, &context, api_hosts.as_deref()),
                 key_distribution::run(&issuer, &context, &tls, &dns),
                 follow_quorum(&issuer, &context.handle, founders),
+                mark_ended_secret(&issuer, secret_file),
                 port::serve(&issuer, &context.handle, calls),
             )
         }));
@@ -108,5 +117,16 @@ async fn follow_quorum(issuer: &Issuer, handle: &Handle, founders: usize) {
     quorum.mark_changed();
     while quorum.changed().await.is_ok() {
         issuer.credentials.set_quorum(quorum.borrow_and_update().granted.is_some(), founders);
+    }
+}
+
+/// Keeps later starts from using the secret, once an eviction has ended it (A11).
+async fn mark_ended_secret(issuer: &Issuer, file: Option<PathBuf>) {
+    let Some((file, id)) = file.zip(issuer.credentials.secret_id()) else { return };
+    issuer.credentials.until_secret_ends().await;
+    if let Ok(Err(error)) = spawn_blocking(move || secret::mark_ended(&file, &id)).await {
+        tracing::warn!(
+            "an eviction has ended the cluster's secret, and no note of that can be written beside it ({error}): replace it"
+        );
     }
 }
