@@ -292,13 +292,14 @@ def delete_all_pods(cluster: Cluster) -> None:
 
 
 def new_secret(cluster: Cluster) -> None:
-    """After an eviction, the pod returns as a new node by a new secret. The client goes on with its old credential, and with a renewed one."""
+    """After an eviction, the pod returns as a new node by a new secret. Old and renewed credentials work."""
     nodes = cluster.settle(3)
     quorate("evict quorate-2 --reason=distrusted --yes")
     cluster.guide.play("new_secret")
     changed = [name for name, node in cluster.settle(3).items() if node != nodes[name]]
     expect(changed == ["quorate-2"], f"the new nodes are {changed}")
-    run(*cluster.client(f"{cluster.pods()['quorate-2'].sandbox.address}:7401", name="quorate"), "value", "get", "app/colour")
+    address = cluster.pods()["quorate-2"].sandbox.address
+    run(*cluster.client(f"{address}:7401", name="quorate"), "value", "get", "app/colour")
     until("the new CA", cluster.create_credential)
 
 
