@@ -602,8 +602,8 @@ pub enum ErrorReason {
     /// NOT_FOUND: the lease has expired, was revoked, never existed, or belongs to another account. The metadata "lease_id"
     /// has its id. Nothing was changed.
     LeaseNotFound = 40,
-    /// FAILED_PRECONDITION: the retry came too late, so the cluster cannot tell whether an earlier attempt made the change.
-    /// The outcome is unknown. Do not retry: read the values.
+    /// FAILED_PRECONDITION: the retry came too late, so the cluster has forgotten the outcome of earlier attempts. This
+    /// attempt has changed nothing. Do not send it again: decide from the current state, with a condition.
     RequestForgotten = 41,
 }
 impl ErrorReason {
@@ -3665,6 +3665,1179 @@ pub mod membership_service_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
+/// A fencing token. The tokens of one name always rise: a later token has a higher epoch, or the same epoch and a higher
+/// counter. Send the token with each access to the protected resource, and have the resource refuse tokens lower than
+/// the highest one it has seen.
+#[derive(PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Token {
+    /// Fencing epoch in which the name was granted.
+    #[prost(uint64, tag = "1")]
+    pub epoch: u64,
+    /// Number that rises with each grant. It continues to rise in the next epoch, unless the coordination state was lost.
+    #[prost(uint64, tag = "2")]
+    pub counter: u64,
+}
+/// A name held by one session.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Binding {
+    /// Path of the name.
+    #[prost(string, tag = "1")]
+    pub path: ::prost::alloc::string::String,
+    /// Use of the name.
+    #[prost(enumeration = "NameKind", tag = "2")]
+    pub kind: i32,
+    /// Sharing mode of the name.
+    #[prost(enumeration = "NameMode", tag = "3")]
+    pub mode: i32,
+    /// Public id of the session that holds the name.
+    #[prost(string, tag = "4")]
+    pub session_id: ::prost::alloc::string::String,
+    /// Value that the holder set.
+    #[prost(bytes = "vec", tag = "5")]
+    pub value: ::prost::alloc::vec::Vec<u8>,
+    /// Fencing token of the grant.
+    #[prost(message, optional, tag = "6")]
+    pub token: ::core::option::Option<Token>,
+    /// Revision of the last change to this binding.
+    #[prost(uint64, tag = "7")]
+    pub modified_revision: u64,
+    /// Human-readable label of the session.
+    #[prost(string, tag = "8")]
+    pub session_label: ::prost::alloc::string::String,
+}
+/// Request message for BindName.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BindNameRequest {
+    /// Secret of the session, as returned by OpenSession.
+    #[prost(string, tag = "1")]
+    pub session: ::prost::alloc::string::String,
+    /// Path of the name.
+    #[prost(string, tag = "2")]
+    pub path: ::prost::alloc::string::String,
+    /// Value to bind: at most 64 KiB.
+    #[prost(bytes = "vec", tag = "3")]
+    pub value: ::prost::alloc::vec::Vec<u8>,
+    /// True to let other sessions bind the same path.
+    #[prost(bool, tag = "4")]
+    pub shared: bool,
+    /// Makes the change only if the session's binding was last changed at this revision. 0: only if the session has no
+    /// binding of this path.
+    #[prost(uint64, optional, tag = "5")]
+    pub expected_revision: ::core::option::Option<u64>,
+    /// Idempotency key: at most 128 bytes. Retry with the same key; use a new key for each new request.
+    #[prost(string, tag = "6")]
+    pub request_id: ::prost::alloc::string::String,
+    /// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+    /// repeats the first response, or fails with REQUEST_FORGOTTEN.
+    #[prost(message, optional, tag = "14")]
+    pub request_age: ::core::option::Option<::prost_types::Duration>,
+}
+/// Response message for BindName.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BindNameResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// Fencing token of the binding. It stays the same when only the value changes.
+    #[prost(message, optional, tag = "2")]
+    pub token: ::core::option::Option<Token>,
+    /// Revision of this change.
+    #[prost(uint64, tag = "3")]
+    pub modified_revision: u64,
+}
+/// Request message for UnbindName.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct UnbindNameRequest {
+    /// Secret of the session, as returned by OpenSession.
+    #[prost(string, tag = "1")]
+    pub session: ::prost::alloc::string::String,
+    /// Path of the name.
+    #[prost(string, tag = "2")]
+    pub path: ::prost::alloc::string::String,
+    /// Removes the binding only if it was last changed at this revision.
+    #[prost(uint64, optional, tag = "3")]
+    pub expected_revision: ::core::option::Option<u64>,
+    /// Idempotency key: at most 128 bytes. Retry with the same key; use a new key for each new request.
+    #[prost(string, tag = "4")]
+    pub request_id: ::prost::alloc::string::String,
+    /// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+    /// repeats the first response, or fails with REQUEST_FORGOTTEN.
+    #[prost(message, optional, tag = "14")]
+    pub request_age: ::core::option::Option<::prost_types::Duration>,
+}
+/// Response message for UnbindName.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct UnbindNameResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+}
+/// Request message for GetName.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetNameRequest {
+    /// Path of the name.
+    #[prost(string, tag = "1")]
+    pub path: ::prost::alloc::string::String,
+    /// Required consistency of the response.
+    #[prost(enumeration = "Consistency", tag = "2")]
+    pub consistency: i32,
+    /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
+}
+/// Response message for GetName.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GetNameResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// Bindings of the path, at most 1 MiB of them. Use ListNames to get all of them, in pages.
+    #[prost(message, repeated, tag = "2")]
+    pub bindings: ::prost::alloc::vec::Vec<Binding>,
+    /// Total number of bindings of the path.
+    #[prost(uint32, tag = "3")]
+    pub binding_count: u32,
+    /// Time for which nobody can get the name, because a former holder may still rely on it. Unset if the name is not
+    /// reserved.
+    #[prost(message, optional, tag = "4")]
+    pub reserved_for: ::core::option::Option<::prost_types::Duration>,
+}
+/// Request message for ListNames.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListNamesRequest {
+    /// Path prefix; empty matches all paths.
+    #[prost(string, tag = "1")]
+    pub prefix: ::prost::alloc::string::String,
+    /// Required consistency of the response.
+    #[prost(enumeration = "Consistency", tag = "2")]
+    pub consistency: i32,
+    /// Maximum number of bindings in a page: 1 to 1,000. 0 means 100.
+    #[prost(uint32, tag = "3")]
+    pub page_size: u32,
+    /// `next_page_token` of the previous page; empty for the first page.
+    #[prost(string, tag = "4")]
+    pub page_token: ::prost::alloc::string::String,
+    /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
+}
+/// Response message for ListNames.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ListNamesResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// The bindings.
+    #[prost(message, repeated, tag = "2")]
+    pub bindings: ::prost::alloc::vec::Vec<Binding>,
+    /// Token for the next page; empty on the last page. Each page shows the state at the time of its request.
+    #[prost(string, tag = "3")]
+    pub next_page_token: ::prost::alloc::string::String,
+    /// Time for which nobody can get any name, because a majority of the voters restarted and clients may still rely on
+    /// the names that they held. Normally unset.
+    #[prost(message, optional, tag = "4")]
+    pub all_reserved_for: ::core::option::Option<::prost_types::Duration>,
+}
+/// Request message for WatchNames.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct WatchNamesRequest {
+    /// Path prefix; empty matches all paths.
+    #[prost(string, tag = "1")]
+    pub prefix: ::prost::alloc::string::String,
+    /// Resumes the stream after this cursor, which may come from any agent of the cluster. Empty starts with all current
+    /// bindings.
+    #[prost(string, tag = "2")]
+    pub cursor: ::prost::alloc::string::String,
+    /// True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
+    /// `header.stale` says so in each message.
+    #[prost(bool, tag = "15")]
+    pub require_quorum: bool,
+}
+/// One message of the WatchNames stream.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct WatchNamesResponse {
+    /// Cluster state that this message reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+    /// Position of this message. Pass it to any agent of the cluster to resume the stream after this message. Empty while
+    /// more messages of a snapshot follow.
+    #[prost(string, tag = "2")]
+    pub cursor: ::prost::alloc::string::String,
+    /// Content of the message.
+    #[prost(oneof = "watch_names_response::Message", tags = "3, 4, 5, 6")]
+    pub message: ::core::option::Option<watch_names_response::Message>,
+}
+/// Nested message and enum types in `WatchNamesResponse`.
+pub mod watch_names_response {
+    /// Content of the message.
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Message {
+        /// All current bindings. They replace everything that the client knew before.
+        #[prost(message, tag = "3")]
+        Snapshot(super::NameSnapshot),
+        /// A name was bound or granted, or its value changed.
+        #[prost(message, tag = "4")]
+        Bound(super::Binding),
+        /// A session no longer holds a name.
+        #[prost(message, tag = "5")]
+        Unbound(super::NameUnbound),
+        /// Nothing changed for a while. The cursor of this message is up to date.
+        #[prost(message, tag = "6")]
+        Bookmark(super::Bookmark),
+    }
+}
+/// All bindings whose paths have the given prefix. A large snapshot consists of several messages in a row.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct NameSnapshot {
+    /// Reason for sending the snapshot.
+    #[prost(enumeration = "SnapshotReason", tag = "1")]
+    pub reason: i32,
+    /// The bindings.
+    #[prost(message, repeated, tag = "2")]
+    pub bindings: ::prost::alloc::vec::Vec<Binding>,
+    /// Whether more messages of the same snapshot follow.
+    #[prost(bool, tag = "3")]
+    pub more: bool,
+    /// True in the first message of a snapshot.
+    #[prost(bool, tag = "4")]
+    pub first: bool,
+}
+/// A session no longer holds a name.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct NameUnbound {
+    /// The binding before it was removed.
+    #[prost(message, optional, tag = "1")]
+    pub binding: ::core::option::Option<Binding>,
+    /// Why the binding was removed.
+    #[prost(enumeration = "EndReason", tag = "2")]
+    pub reason: i32,
+}
+/// Request message for EndReservation.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EndReservationRequest {
+    /// Path of one name; empty for all reserved names.
+    #[prost(string, tag = "1")]
+    pub path: ::prost::alloc::string::String,
+}
+/// Response message for EndReservation.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EndReservationResponse {
+    /// Cluster state that this response reflects.
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<ResponseHeader>,
+}
+/// Use of a name. A name has only one use at a time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum NameKind {
+    /// Never sent.
+    Unspecified = 0,
+    /// A value, bound with BindName.
+    Binding = 1,
+    /// A lock.
+    Lock = 2,
+    /// An election.
+    Election = 3,
+}
+impl NameKind {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "NAME_KIND_UNSPECIFIED",
+            Self::Binding => "NAME_KIND_BINDING",
+            Self::Lock => "NAME_KIND_LOCK",
+            Self::Election => "NAME_KIND_ELECTION",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "NAME_KIND_UNSPECIFIED" => Some(Self::Unspecified),
+            "NAME_KIND_BINDING" => Some(Self::Binding),
+            "NAME_KIND_LOCK" => Some(Self::Lock),
+            "NAME_KIND_ELECTION" => Some(Self::Election),
+            _ => None,
+        }
+    }
+}
+/// Sharing mode of a name, which limits its concurrent holders.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum NameMode {
+    /// In requests, the same as NAME_MODE_EXCLUSIVE.
+    Unspecified = 0,
+    /// One session only.
+    Exclusive = 1,
+    /// Any number of sessions that all use this mode.
+    Shared = 2,
+    /// A limited number of sessions.
+    Counted = 3,
+}
+impl NameMode {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "NAME_MODE_UNSPECIFIED",
+            Self::Exclusive => "NAME_MODE_EXCLUSIVE",
+            Self::Shared => "NAME_MODE_SHARED",
+            Self::Counted => "NAME_MODE_COUNTED",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "NAME_MODE_UNSPECIFIED" => Some(Self::Unspecified),
+            "NAME_MODE_EXCLUSIVE" => Some(Self::Exclusive),
+            "NAME_MODE_SHARED" => Some(Self::Shared),
+            "NAME_MODE_COUNTED" => Some(Self::Counted),
+            _ => None,
+        }
+    }
+}
+/// Consistency level of a read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum Consistency {
+    /// The same as CONSISTENCY_LATEST.
+    Unspecified = 0,
+    /// The answering agent reads its own copy, which may lack confirmed changes. This also works without quorum.
+    Local = 1,
+    /// The response includes every change that any agent confirmed before the call (a linearizable read). This needs a
+    /// leader.
+    Latest = 2,
+}
+impl Consistency {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "CONSISTENCY_UNSPECIFIED",
+            Self::Local => "CONSISTENCY_LOCAL",
+            Self::Latest => "CONSISTENCY_LATEST",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "CONSISTENCY_UNSPECIFIED" => Some(Self::Unspecified),
+            "CONSISTENCY_LOCAL" => Some(Self::Local),
+            "CONSISTENCY_LATEST" => Some(Self::Latest),
+            _ => None,
+        }
+    }
+}
+/// Why a session ended, or why it lost something that it held.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum EndReason {
+    /// Never sent.
+    Unspecified = 0,
+    /// The client closed the session, or released the name.
+    Closed = 1,
+    /// No keep-alive arrived for the time to live of the session.
+    Expired = 2,
+    /// The session was lost because a majority of the voters restarted.
+    Lost = 3,
+    /// An operator ended the session.
+    Ended = 4,
+}
+impl EndReason {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "END_REASON_UNSPECIFIED",
+            Self::Closed => "END_REASON_CLOSED",
+            Self::Expired => "END_REASON_EXPIRED",
+            Self::Lost => "END_REASON_LOST",
+            Self::Ended => "END_REASON_ENDED",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "END_REASON_UNSPECIFIED" => Some(Self::Unspecified),
+            "END_REASON_CLOSED" => Some(Self::Closed),
+            "END_REASON_EXPIRED" => Some(Self::Expired),
+            "END_REASON_LOST" => Some(Self::Lost),
+            "END_REASON_ENDED" => Some(Self::Ended),
+            _ => None,
+        }
+    }
+}
+/// Generated client implementations.
+pub mod name_service_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+        clippy::double_must_use,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// Binds values to hierarchical paths. Each binding belongs to a session, is exclusive or shared, and is removed when
+    /// the session ends. Locks and elections are names too: they appear here, but only LockService and ElectionService
+    /// change them.
+    ///
+    /// A path consists of segments separated by '/'. A segment has 1 to 255 bytes, contains no control characters, and is
+    /// neither '.' nor '..'. A path has at most 1,024 bytes. During a change of leader, a change may wait up to 10 s; then
+    /// it fails with NOT_SERVED.
+    #[derive(Debug, Clone)]
+    pub struct NameServiceClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl NameServiceClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+    impl<T> NameServiceClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> NameServiceClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            NameServiceClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Binds a path to a value, or changes the value of a binding that the session already has. Does not wait for other
+        /// clients. Safe to retry with the same `request_id`, also at another agent: the change is made once, and every
+        /// attempt gets the same response.
+        ///
+        /// Errors: BAD_REQUEST, SESSION_REQUIRED and the other SESSION reasons, NAME_HELD, NAME_DELAYED, NAME_CHANGED,
+        /// NAME_MISMATCH, LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN.
+        pub async fn bind_name(
+            &mut self,
+            request: impl tonic::IntoRequest<super::BindNameRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::BindNameResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.NameService/BindName",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.NameService", "BindName"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Removes a binding of the session. Safe to retry with the same `request_id`.
+        ///
+        /// Errors: BAD_REQUEST, SESSION_REQUIRED and the other SESSION reasons, NAME_NOT_HELD, NAME_CHANGED, NAME_MISMATCH,
+        /// NOT_SERVED, OUTCOME_UNKNOWN.
+        pub async fn unbind_name(
+            &mut self,
+            request: impl tonic::IntoRequest<super::UnbindNameRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::UnbindNameResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.NameService/UnbindName",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.NameService", "UnbindName"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Returns the bindings of one path: none if the name is free, several if it is shared. Safe to retry.
+        ///
+        /// Errors: BAD_REQUEST, NOT_SERVED.
+        pub async fn get_name(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetNameRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetNameResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.NameService/GetName",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.NameService", "GetName"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Lists the bindings of all paths with a given prefix, sorted by path. Safe to retry.
+        ///
+        /// Errors: BAD_REQUEST, BAD_PAGE_TOKEN, NOT_SERVED.
+        pub async fn list_names(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListNamesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListNamesResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.NameService/ListNames",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.NameService", "ListNames"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Streams the bindings of all paths with a given prefix: the current bindings first, then every change in order.
+        /// Sends bookmarks while nothing changes.
+        ///
+        /// The stream can be resumed after the cursor of any message, at any agent. The agent then sends the missed changes.
+        /// If it no longer has them, or if the client reads too slowly, it sends a new snapshot with the reason, so no change
+        /// is lost silently. The stream contains only changes that a majority of the voters has received.
+        ///
+        /// Errors: BAD_REQUEST, BAD_CURSOR, LIMIT_REACHED (watch streams), NOT_SERVED, STOPPING.
+        pub async fn watch_names(
+            &mut self,
+            request: impl tonic::IntoRequest<super::WatchNamesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::WatchNamesResponse>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.NameService/WatchNames",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.NameService", "WatchNames"));
+            self.inner.server_streaming(req, path, codec).await
+        }
+        /// Frees reserved names, locks and elections. A name is reserved while a former holder may still rely on it: because
+        /// its session expired or was ended by an operator, or because a majority of the voters restarted.
+        ///
+        /// This is for operators who know that the former holders have ended; otherwise two programs may use one lock at the
+        /// same time. Safe to retry: names that are not reserved do not change.
+        ///
+        /// Errors: BAD_REQUEST, NAME_DELAYED (after a loss of the coordination state all names are reserved: leave `path`
+        /// empty), CLUSTER_STATE (the name is that of a service whose lost node is not fenced, or is connected again),
+        /// NOT_SERVED, OUTCOME_UNKNOWN.
+        pub async fn end_reservation(
+            &mut self,
+            request: impl tonic::IntoRequest<super::EndReservationRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::EndReservationResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::public_codec::PublicCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/quorate.v1.NameService/EndReservation",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("quorate.v1.NameService", "EndReservation"));
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod name_service_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+        clippy::double_must_use,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with NameServiceServer.
+    #[async_trait]
+    pub trait NameService: std::marker::Send + std::marker::Sync + 'static {
+        /// Binds a path to a value, or changes the value of a binding that the session already has. Does not wait for other
+        /// clients. Safe to retry with the same `request_id`, also at another agent: the change is made once, and every
+        /// attempt gets the same response.
+        ///
+        /// Errors: BAD_REQUEST, SESSION_REQUIRED and the other SESSION reasons, NAME_HELD, NAME_DELAYED, NAME_CHANGED,
+        /// NAME_MISMATCH, LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN.
+        async fn bind_name(
+            &self,
+            request: tonic::Request<super::BindNameRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::BindNameResponse>,
+            tonic::Status,
+        >;
+        /// Removes a binding of the session. Safe to retry with the same `request_id`.
+        ///
+        /// Errors: BAD_REQUEST, SESSION_REQUIRED and the other SESSION reasons, NAME_NOT_HELD, NAME_CHANGED, NAME_MISMATCH,
+        /// NOT_SERVED, OUTCOME_UNKNOWN.
+        async fn unbind_name(
+            &self,
+            request: tonic::Request<super::UnbindNameRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::UnbindNameResponse>,
+            tonic::Status,
+        >;
+        /// Returns the bindings of one path: none if the name is free, several if it is shared. Safe to retry.
+        ///
+        /// Errors: BAD_REQUEST, NOT_SERVED.
+        async fn get_name(
+            &self,
+            request: tonic::Request<super::GetNameRequest>,
+        ) -> std::result::Result<tonic::Response<super::GetNameResponse>, tonic::Status>;
+        /// Lists the bindings of all paths with a given prefix, sorted by path. Safe to retry.
+        ///
+        /// Errors: BAD_REQUEST, BAD_PAGE_TOKEN, NOT_SERVED.
+        async fn list_names(
+            &self,
+            request: tonic::Request<super::ListNamesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListNamesResponse>,
+            tonic::Status,
+        >;
+        /// Server streaming response type for the WatchNames method.
+        type WatchNamesStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::WatchNamesResponse, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Streams the bindings of all paths with a given prefix: the current bindings first, then every change in order.
+        /// Sends bookmarks while nothing changes.
+        ///
+        /// The stream can be resumed after the cursor of any message, at any agent. The agent then sends the missed changes.
+        /// If it no longer has them, or if the client reads too slowly, it sends a new snapshot with the reason, so no change
+        /// is lost silently. The stream contains only changes that a majority of the voters has received.
+        ///
+        /// Errors: BAD_REQUEST, BAD_CURSOR, LIMIT_REACHED (watch streams), NOT_SERVED, STOPPING.
+        async fn watch_names(
+            &self,
+            request: tonic::Request<super::WatchNamesRequest>,
+        ) -> std::result::Result<tonic::Response<Self::WatchNamesStream>, tonic::Status>;
+        /// Frees reserved names, locks and elections. A name is reserved while a former holder may still rely on it: because
+        /// its session expired or was ended by an operator, or because a majority of the voters restarted.
+        ///
+        /// This is for operators who know that the former holders have ended; otherwise two programs may use one lock at the
+        /// same time. Safe to retry: names that are not reserved do not change.
+        ///
+        /// Errors: BAD_REQUEST, NAME_DELAYED (after a loss of the coordination state all names are reserved: leave `path`
+        /// empty), CLUSTER_STATE (the name is that of a service whose lost node is not fenced, or is connected again),
+        /// NOT_SERVED, OUTCOME_UNKNOWN.
+        async fn end_reservation(
+            &self,
+            request: tonic::Request<super::EndReservationRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::EndReservationResponse>,
+            tonic::Status,
+        >;
+    }
+    /// Binds values to hierarchical paths. Each binding belongs to a session, is exclusive or shared, and is removed when
+    /// the session ends. Locks and elections are names too: they appear here, but only LockService and ElectionService
+    /// change them.
+    ///
+    /// A path consists of segments separated by '/'. A segment has 1 to 255 bytes, contains no control characters, and is
+    /// neither '.' nor '..'. A path has at most 1,024 bytes. During a change of leader, a change may wait up to 10 s; then
+    /// it fails with NOT_SERVED.
+    #[derive(Debug)]
+    pub struct NameServiceServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> NameServiceServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for NameServiceServer<T>
+    where
+        T: NameService,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/quorate.v1.NameService/BindName" => {
+                    #[allow(non_camel_case_types)]
+                    struct BindNameSvc<T: NameService>(pub Arc<T>);
+                    impl<
+                        T: NameService,
+                    > tonic::server::UnaryService<super::BindNameRequest>
+                    for BindNameSvc<T> {
+                        type Response = super::BindNameResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::BindNameRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as NameService>::bind_name(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = BindNameSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.NameService/UnbindName" => {
+                    #[allow(non_camel_case_types)]
+                    struct UnbindNameSvc<T: NameService>(pub Arc<T>);
+                    impl<
+                        T: NameService,
+                    > tonic::server::UnaryService<super::UnbindNameRequest>
+                    for UnbindNameSvc<T> {
+                        type Response = super::UnbindNameResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::UnbindNameRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as NameService>::unbind_name(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = UnbindNameSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.NameService/GetName" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetNameSvc<T: NameService>(pub Arc<T>);
+                    impl<
+                        T: NameService,
+                    > tonic::server::UnaryService<super::GetNameRequest>
+                    for GetNameSvc<T> {
+                        type Response = super::GetNameResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetNameRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as NameService>::get_name(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetNameSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.NameService/ListNames" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListNamesSvc<T: NameService>(pub Arc<T>);
+                    impl<
+                        T: NameService,
+                    > tonic::server::UnaryService<super::ListNamesRequest>
+                    for ListNamesSvc<T> {
+                        type Response = super::ListNamesResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListNamesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as NameService>::list_names(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListNamesSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.NameService/WatchNames" => {
+                    #[allow(non_camel_case_types)]
+                    struct WatchNamesSvc<T: NameService>(pub Arc<T>);
+                    impl<
+                        T: NameService,
+                    > tonic::server::ServerStreamingService<super::WatchNamesRequest>
+                    for WatchNamesSvc<T> {
+                        type Response = super::WatchNamesResponse;
+                        type ResponseStream = T::WatchNamesStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::WatchNamesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as NameService>::watch_names(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = WatchNamesSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/quorate.v1.NameService/EndReservation" => {
+                    #[allow(non_camel_case_types)]
+                    struct EndReservationSvc<T: NameService>(pub Arc<T>);
+                    impl<
+                        T: NameService,
+                    > tonic::server::UnaryService<super::EndReservationRequest>
+                    for EndReservationSvc<T> {
+                        type Response = super::EndReservationResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::EndReservationRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as NameService>::end_reservation(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = EndReservationSvc(inner);
+                        let codec = crate::public_codec::PublicCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for NameServiceServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "quorate.v1.NameService";
+    impl<T> tonic::server::NamedService for NameServiceServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
 /// Settings of a barrier. All participants must give the same settings.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct BarrierPlan {
@@ -3883,6 +5056,9 @@ pub struct GetBarrierRequest {
     /// Path of the barrier.
     #[prost(string, tag = "1")]
     pub path: ::prost::alloc::string::String,
+    /// Required consistency of the response.
+    #[prost(enumeration = "Consistency", tag = "2")]
+    pub consistency: i32,
     /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
     #[prost(bool, tag = "15")]
     pub require_quorum: bool,
@@ -3909,6 +5085,9 @@ pub struct ListBarriersRequest {
     /// `next_page_token` of the previous page; empty for the first page.
     #[prost(string, tag = "3")]
     pub page_token: ::prost::alloc::string::String,
+    /// Required consistency of the response.
+    #[prost(enumeration = "Consistency", tag = "4")]
+    pub consistency: i32,
     /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
     #[prost(bool, tag = "15")]
     pub require_quorum: bool,
@@ -3981,6 +5160,10 @@ pub struct AbortBarrierRequest {
     /// Idempotency key: at most 128 bytes. Retry with the same key; use a new key for each new request.
     #[prost(string, tag = "4")]
     pub request_id: ::prost::alloc::string::String,
+    /// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+    /// repeats the first response, or fails with REQUEST_FORGOTTEN.
+    #[prost(message, optional, tag = "14")]
+    pub request_age: ::core::option::Option<::prost_types::Duration>,
 }
 /// Response message for AbortBarrier.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -5809,1171 +6992,6 @@ pub mod fencing_service_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
-/// A fencing token. The tokens of one name always rise: a later token has a higher epoch, or the same epoch and a higher
-/// counter. Send the token with each access to the protected resource, and have the resource refuse tokens lower than
-/// the highest one it has seen.
-#[derive(PartialOrd, Ord)]
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Token {
-    /// Fencing epoch in which the name was granted.
-    #[prost(uint64, tag = "1")]
-    pub epoch: u64,
-    /// Number that rises with each grant. It continues to rise in the next epoch, unless the coordination state was lost.
-    #[prost(uint64, tag = "2")]
-    pub counter: u64,
-}
-/// A name held by one session.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Binding {
-    /// Path of the name.
-    #[prost(string, tag = "1")]
-    pub path: ::prost::alloc::string::String,
-    /// Use of the name.
-    #[prost(enumeration = "NameKind", tag = "2")]
-    pub kind: i32,
-    /// Sharing mode of the name.
-    #[prost(enumeration = "NameMode", tag = "3")]
-    pub mode: i32,
-    /// Public id of the session that holds the name.
-    #[prost(string, tag = "4")]
-    pub session_id: ::prost::alloc::string::String,
-    /// Value that the holder set.
-    #[prost(bytes = "vec", tag = "5")]
-    pub value: ::prost::alloc::vec::Vec<u8>,
-    /// Fencing token of the grant.
-    #[prost(message, optional, tag = "6")]
-    pub token: ::core::option::Option<Token>,
-    /// Revision of the last change to this binding.
-    #[prost(uint64, tag = "7")]
-    pub modified_revision: u64,
-    /// Human-readable label of the session.
-    #[prost(string, tag = "8")]
-    pub session_label: ::prost::alloc::string::String,
-}
-/// Request message for BindName.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct BindNameRequest {
-    /// Secret of the session, as returned by OpenSession.
-    #[prost(string, tag = "1")]
-    pub session: ::prost::alloc::string::String,
-    /// Path of the name.
-    #[prost(string, tag = "2")]
-    pub path: ::prost::alloc::string::String,
-    /// Value to bind: at most 64 KiB.
-    #[prost(bytes = "vec", tag = "3")]
-    pub value: ::prost::alloc::vec::Vec<u8>,
-    /// True to let other sessions bind the same path.
-    #[prost(bool, tag = "4")]
-    pub shared: bool,
-    /// Makes the change only if the session's binding was last changed at this revision. 0: only if the session has no
-    /// binding of this path.
-    #[prost(uint64, optional, tag = "5")]
-    pub expected_revision: ::core::option::Option<u64>,
-    /// Idempotency key: at most 128 bytes. Retry with the same key; use a new key for each new request.
-    #[prost(string, tag = "6")]
-    pub request_id: ::prost::alloc::string::String,
-}
-/// Response message for BindName.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct BindNameResponse {
-    /// Cluster state that this response reflects.
-    #[prost(message, optional, tag = "1")]
-    pub header: ::core::option::Option<ResponseHeader>,
-    /// Fencing token of the binding. It stays the same when only the value changes.
-    #[prost(message, optional, tag = "2")]
-    pub token: ::core::option::Option<Token>,
-    /// Revision of this change.
-    #[prost(uint64, tag = "3")]
-    pub modified_revision: u64,
-}
-/// Request message for UnbindName.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct UnbindNameRequest {
-    /// Secret of the session, as returned by OpenSession.
-    #[prost(string, tag = "1")]
-    pub session: ::prost::alloc::string::String,
-    /// Path of the name.
-    #[prost(string, tag = "2")]
-    pub path: ::prost::alloc::string::String,
-    /// Removes the binding only if it was last changed at this revision.
-    #[prost(uint64, optional, tag = "3")]
-    pub expected_revision: ::core::option::Option<u64>,
-    /// Idempotency key: at most 128 bytes. Retry with the same key; use a new key for each new request.
-    #[prost(string, tag = "4")]
-    pub request_id: ::prost::alloc::string::String,
-}
-/// Response message for UnbindName.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct UnbindNameResponse {
-    /// Cluster state that this response reflects.
-    #[prost(message, optional, tag = "1")]
-    pub header: ::core::option::Option<ResponseHeader>,
-}
-/// Request message for GetName.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct GetNameRequest {
-    /// Path of the name.
-    #[prost(string, tag = "1")]
-    pub path: ::prost::alloc::string::String,
-    /// Required consistency of the response.
-    #[prost(enumeration = "Consistency", tag = "2")]
-    pub consistency: i32,
-    /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
-    #[prost(bool, tag = "15")]
-    pub require_quorum: bool,
-}
-/// Response message for GetName.
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct GetNameResponse {
-    /// Cluster state that this response reflects.
-    #[prost(message, optional, tag = "1")]
-    pub header: ::core::option::Option<ResponseHeader>,
-    /// Bindings of the path, at most 1 MiB of them. Use ListNames to get all of them, in pages.
-    #[prost(message, repeated, tag = "2")]
-    pub bindings: ::prost::alloc::vec::Vec<Binding>,
-    /// Total number of bindings of the path.
-    #[prost(uint32, tag = "3")]
-    pub binding_count: u32,
-    /// Time for which nobody can get the name, because a former holder may still rely on it. Unset if the name is not
-    /// reserved.
-    #[prost(message, optional, tag = "4")]
-    pub reserved_for: ::core::option::Option<::prost_types::Duration>,
-}
-/// Request message for ListNames.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ListNamesRequest {
-    /// Path prefix; empty matches all paths.
-    #[prost(string, tag = "1")]
-    pub prefix: ::prost::alloc::string::String,
-    /// Required consistency of the response.
-    #[prost(enumeration = "Consistency", tag = "2")]
-    pub consistency: i32,
-    /// Maximum number of bindings in a page: 1 to 1,000. 0 means 100.
-    #[prost(uint32, tag = "3")]
-    pub page_size: u32,
-    /// `next_page_token` of the previous page; empty for the first page.
-    #[prost(string, tag = "4")]
-    pub page_token: ::prost::alloc::string::String,
-    /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
-    #[prost(bool, tag = "15")]
-    pub require_quorum: bool,
-}
-/// Response message for ListNames.
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct ListNamesResponse {
-    /// Cluster state that this response reflects.
-    #[prost(message, optional, tag = "1")]
-    pub header: ::core::option::Option<ResponseHeader>,
-    /// The bindings.
-    #[prost(message, repeated, tag = "2")]
-    pub bindings: ::prost::alloc::vec::Vec<Binding>,
-    /// Token for the next page; empty on the last page. Each page shows the state at the time of its request.
-    #[prost(string, tag = "3")]
-    pub next_page_token: ::prost::alloc::string::String,
-    /// Time for which nobody can get any name, because a majority of the voters restarted and clients may still rely on
-    /// the names that they held. Normally unset.
-    #[prost(message, optional, tag = "4")]
-    pub all_reserved_for: ::core::option::Option<::prost_types::Duration>,
-}
-/// Request message for WatchNames.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct WatchNamesRequest {
-    /// Path prefix; empty matches all paths.
-    #[prost(string, tag = "1")]
-    pub prefix: ::prost::alloc::string::String,
-    /// Resumes the stream after this cursor, which may come from any agent of the cluster. Empty starts with all current
-    /// bindings.
-    #[prost(string, tag = "2")]
-    pub cursor: ::prost::alloc::string::String,
-    /// True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
-    /// `header.stale` says so in each message.
-    #[prost(bool, tag = "15")]
-    pub require_quorum: bool,
-}
-/// One message of the WatchNames stream.
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct WatchNamesResponse {
-    /// Cluster state that this message reflects.
-    #[prost(message, optional, tag = "1")]
-    pub header: ::core::option::Option<ResponseHeader>,
-    /// Position of this message. Pass it to any agent of the cluster to resume the stream after this message. Empty while
-    /// more messages of a snapshot follow.
-    #[prost(string, tag = "2")]
-    pub cursor: ::prost::alloc::string::String,
-    /// Content of the message.
-    #[prost(oneof = "watch_names_response::Message", tags = "3, 4, 5, 6")]
-    pub message: ::core::option::Option<watch_names_response::Message>,
-}
-/// Nested message and enum types in `WatchNamesResponse`.
-pub mod watch_names_response {
-    /// Content of the message.
-    #[derive(Clone, PartialEq, ::prost::Oneof)]
-    pub enum Message {
-        /// All current bindings. They replace everything that the client knew before.
-        #[prost(message, tag = "3")]
-        Snapshot(super::NameSnapshot),
-        /// A name was bound or granted, or its value changed.
-        #[prost(message, tag = "4")]
-        Bound(super::Binding),
-        /// A session no longer holds a name.
-        #[prost(message, tag = "5")]
-        Unbound(super::NameUnbound),
-        /// Nothing changed for a while. The cursor of this message is up to date.
-        #[prost(message, tag = "6")]
-        Bookmark(super::Bookmark),
-    }
-}
-/// All bindings whose paths have the given prefix. A large snapshot consists of several messages in a row.
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct NameSnapshot {
-    /// Reason for sending the snapshot.
-    #[prost(enumeration = "SnapshotReason", tag = "1")]
-    pub reason: i32,
-    /// The bindings.
-    #[prost(message, repeated, tag = "2")]
-    pub bindings: ::prost::alloc::vec::Vec<Binding>,
-    /// Whether more messages of the same snapshot follow.
-    #[prost(bool, tag = "3")]
-    pub more: bool,
-    /// True in the first message of a snapshot.
-    #[prost(bool, tag = "4")]
-    pub first: bool,
-}
-/// A session no longer holds a name.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct NameUnbound {
-    /// The binding before it was removed.
-    #[prost(message, optional, tag = "1")]
-    pub binding: ::core::option::Option<Binding>,
-    /// Why the binding was removed.
-    #[prost(enumeration = "EndReason", tag = "2")]
-    pub reason: i32,
-}
-/// Request message for EndReservation.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct EndReservationRequest {
-    /// Path of one name; empty for all reserved names.
-    #[prost(string, tag = "1")]
-    pub path: ::prost::alloc::string::String,
-}
-/// Response message for EndReservation.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct EndReservationResponse {
-    /// Cluster state that this response reflects.
-    #[prost(message, optional, tag = "1")]
-    pub header: ::core::option::Option<ResponseHeader>,
-}
-/// Use of a name. A name has only one use at a time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
-#[repr(i32)]
-pub enum NameKind {
-    /// Never sent.
-    Unspecified = 0,
-    /// A value, bound with BindName.
-    Binding = 1,
-    /// A lock.
-    Lock = 2,
-    /// An election.
-    Election = 3,
-}
-impl NameKind {
-    /// String value of the enum field names used in the ProtoBuf definition.
-    ///
-    /// The values are not transformed in any way and thus are considered stable
-    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
-    pub fn as_str_name(&self) -> &'static str {
-        match self {
-            Self::Unspecified => "NAME_KIND_UNSPECIFIED",
-            Self::Binding => "NAME_KIND_BINDING",
-            Self::Lock => "NAME_KIND_LOCK",
-            Self::Election => "NAME_KIND_ELECTION",
-        }
-    }
-    /// Creates an enum from field names used in the ProtoBuf definition.
-    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
-        match value {
-            "NAME_KIND_UNSPECIFIED" => Some(Self::Unspecified),
-            "NAME_KIND_BINDING" => Some(Self::Binding),
-            "NAME_KIND_LOCK" => Some(Self::Lock),
-            "NAME_KIND_ELECTION" => Some(Self::Election),
-            _ => None,
-        }
-    }
-}
-/// Sharing mode of a name, which limits its concurrent holders.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
-#[repr(i32)]
-pub enum NameMode {
-    /// In requests, the same as NAME_MODE_EXCLUSIVE.
-    Unspecified = 0,
-    /// One session only.
-    Exclusive = 1,
-    /// Any number of sessions that all use this mode.
-    Shared = 2,
-    /// A limited number of sessions.
-    Counted = 3,
-}
-impl NameMode {
-    /// String value of the enum field names used in the ProtoBuf definition.
-    ///
-    /// The values are not transformed in any way and thus are considered stable
-    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
-    pub fn as_str_name(&self) -> &'static str {
-        match self {
-            Self::Unspecified => "NAME_MODE_UNSPECIFIED",
-            Self::Exclusive => "NAME_MODE_EXCLUSIVE",
-            Self::Shared => "NAME_MODE_SHARED",
-            Self::Counted => "NAME_MODE_COUNTED",
-        }
-    }
-    /// Creates an enum from field names used in the ProtoBuf definition.
-    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
-        match value {
-            "NAME_MODE_UNSPECIFIED" => Some(Self::Unspecified),
-            "NAME_MODE_EXCLUSIVE" => Some(Self::Exclusive),
-            "NAME_MODE_SHARED" => Some(Self::Shared),
-            "NAME_MODE_COUNTED" => Some(Self::Counted),
-            _ => None,
-        }
-    }
-}
-/// Consistency level of a read.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
-#[repr(i32)]
-pub enum Consistency {
-    /// The same as CONSISTENCY_LOCAL.
-    Unspecified = 0,
-    /// The answering agent reads its own copy, which may be slightly out of date. This also works without quorum.
-    Local = 1,
-    /// The response includes every change that any agent confirmed before the call (a linearizable read). This needs a
-    /// leader.
-    Latest = 2,
-}
-impl Consistency {
-    /// String value of the enum field names used in the ProtoBuf definition.
-    ///
-    /// The values are not transformed in any way and thus are considered stable
-    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
-    pub fn as_str_name(&self) -> &'static str {
-        match self {
-            Self::Unspecified => "CONSISTENCY_UNSPECIFIED",
-            Self::Local => "CONSISTENCY_LOCAL",
-            Self::Latest => "CONSISTENCY_LATEST",
-        }
-    }
-    /// Creates an enum from field names used in the ProtoBuf definition.
-    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
-        match value {
-            "CONSISTENCY_UNSPECIFIED" => Some(Self::Unspecified),
-            "CONSISTENCY_LOCAL" => Some(Self::Local),
-            "CONSISTENCY_LATEST" => Some(Self::Latest),
-            _ => None,
-        }
-    }
-}
-/// Why a session ended, or why it lost something that it held.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
-#[repr(i32)]
-pub enum EndReason {
-    /// Never sent.
-    Unspecified = 0,
-    /// The client closed the session, or released the name.
-    Closed = 1,
-    /// No keep-alive arrived for the time to live of the session.
-    Expired = 2,
-    /// The session was lost because a majority of the voters restarted.
-    Lost = 3,
-    /// An operator ended the session.
-    Ended = 4,
-}
-impl EndReason {
-    /// String value of the enum field names used in the ProtoBuf definition.
-    ///
-    /// The values are not transformed in any way and thus are considered stable
-    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
-    pub fn as_str_name(&self) -> &'static str {
-        match self {
-            Self::Unspecified => "END_REASON_UNSPECIFIED",
-            Self::Closed => "END_REASON_CLOSED",
-            Self::Expired => "END_REASON_EXPIRED",
-            Self::Lost => "END_REASON_LOST",
-            Self::Ended => "END_REASON_ENDED",
-        }
-    }
-    /// Creates an enum from field names used in the ProtoBuf definition.
-    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
-        match value {
-            "END_REASON_UNSPECIFIED" => Some(Self::Unspecified),
-            "END_REASON_CLOSED" => Some(Self::Closed),
-            "END_REASON_EXPIRED" => Some(Self::Expired),
-            "END_REASON_LOST" => Some(Self::Lost),
-            "END_REASON_ENDED" => Some(Self::Ended),
-            _ => None,
-        }
-    }
-}
-/// Generated client implementations.
-pub mod name_service_client {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-        clippy::double_must_use,
-    )]
-    use tonic::codegen::*;
-    use tonic::codegen::http::Uri;
-    /// Binds values to hierarchical paths. Each binding belongs to a session, is exclusive or shared, and is removed when
-    /// the session ends. Locks and elections are names too: they appear here, but only LockService and ElectionService
-    /// change them.
-    ///
-    /// A path consists of segments separated by '/'. A segment has 1 to 255 bytes, contains no control characters, and is
-    /// neither '.' nor '..'. A path has at most 1,024 bytes. During a change of leader, a change may wait up to 10 s; then
-    /// it fails with NOT_SERVED.
-    #[derive(Debug, Clone)]
-    pub struct NameServiceClient<T> {
-        inner: tonic::client::Grpc<T>,
-    }
-    impl NameServiceClient<tonic::transport::Channel> {
-        /// Attempt to create a new client by connecting to a given endpoint.
-        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
-        where
-            D: TryInto<tonic::transport::Endpoint>,
-            D::Error: Into<StdError>,
-        {
-            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
-            Ok(Self::new(conn))
-        }
-    }
-    impl<T> NameServiceClient<T>
-    where
-        T: tonic::client::GrpcService<tonic::body::Body>,
-        T::Error: Into<StdError>,
-        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
-        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
-    {
-        pub fn new(inner: T) -> Self {
-            let inner = tonic::client::Grpc::new(inner);
-            Self { inner }
-        }
-        pub fn with_origin(inner: T, origin: Uri) -> Self {
-            let inner = tonic::client::Grpc::with_origin(inner, origin);
-            Self { inner }
-        }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> NameServiceClient<InterceptedService<T, F>>
-        where
-            F: tonic::service::Interceptor,
-            T::ResponseBody: Default,
-            T: tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-                Response = http::Response<
-                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
-                >,
-            >,
-            <T as tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
-        {
-            NameServiceClient::new(InterceptedService::new(inner, interceptor))
-        }
-        /// Compress requests with the given encoding.
-        ///
-        /// This requires the server to support it otherwise it might respond with an
-        /// error.
-        #[must_use]
-        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.inner = self.inner.send_compressed(encoding);
-            self
-        }
-        /// Enable decompressing responses.
-        #[must_use]
-        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.inner = self.inner.accept_compressed(encoding);
-            self
-        }
-        /// Limits the maximum size of a decoded message.
-        ///
-        /// Default: `4MB`
-        #[must_use]
-        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
-            self.inner = self.inner.max_decoding_message_size(limit);
-            self
-        }
-        /// Limits the maximum size of an encoded message.
-        ///
-        /// Default: `usize::MAX`
-        #[must_use]
-        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
-            self.inner = self.inner.max_encoding_message_size(limit);
-            self
-        }
-        /// Binds a path to a value, or changes the value of a binding that the session already has. Does not wait for other
-        /// clients. Safe to retry with the same `request_id`, also at another agent: the change is made once, and every
-        /// attempt gets the same response.
-        ///
-        /// Errors: BAD_REQUEST, SESSION_REQUIRED and the other SESSION reasons, NAME_HELD, NAME_DELAYED, NAME_CHANGED,
-        /// NAME_MISMATCH, LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN.
-        pub async fn bind_name(
-            &mut self,
-            request: impl tonic::IntoRequest<super::BindNameRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::BindNameResponse>,
-            tonic::Status,
-        > {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = crate::public_codec::PublicCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/quorate.v1.NameService/BindName",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("quorate.v1.NameService", "BindName"));
-            self.inner.unary(req, path, codec).await
-        }
-        /// Removes a binding of the session. Safe to retry with the same `request_id`.
-        ///
-        /// Errors: BAD_REQUEST, SESSION_REQUIRED and the other SESSION reasons, NAME_NOT_HELD, NAME_CHANGED, NAME_MISMATCH,
-        /// NOT_SERVED, OUTCOME_UNKNOWN.
-        pub async fn unbind_name(
-            &mut self,
-            request: impl tonic::IntoRequest<super::UnbindNameRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::UnbindNameResponse>,
-            tonic::Status,
-        > {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = crate::public_codec::PublicCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/quorate.v1.NameService/UnbindName",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("quorate.v1.NameService", "UnbindName"));
-            self.inner.unary(req, path, codec).await
-        }
-        /// Returns the bindings of one path: none if the name is free, several if it is shared. Safe to retry.
-        ///
-        /// Errors: BAD_REQUEST, NOT_SERVED.
-        pub async fn get_name(
-            &mut self,
-            request: impl tonic::IntoRequest<super::GetNameRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::GetNameResponse>,
-            tonic::Status,
-        > {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = crate::public_codec::PublicCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/quorate.v1.NameService/GetName",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("quorate.v1.NameService", "GetName"));
-            self.inner.unary(req, path, codec).await
-        }
-        /// Lists the bindings of all paths with a given prefix, sorted by path. Safe to retry.
-        ///
-        /// Errors: BAD_REQUEST, BAD_PAGE_TOKEN, NOT_SERVED.
-        pub async fn list_names(
-            &mut self,
-            request: impl tonic::IntoRequest<super::ListNamesRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::ListNamesResponse>,
-            tonic::Status,
-        > {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = crate::public_codec::PublicCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/quorate.v1.NameService/ListNames",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("quorate.v1.NameService", "ListNames"));
-            self.inner.unary(req, path, codec).await
-        }
-        /// Streams the bindings of all paths with a given prefix: the current bindings first, then every change in order.
-        /// Sends bookmarks while nothing changes.
-        ///
-        /// The stream can be resumed after the cursor of any message, at any agent. The agent then sends the missed changes.
-        /// If it no longer has them, or if the client reads too slowly, it sends a new snapshot with the reason, so no change
-        /// is lost silently. The stream contains only changes that a majority of the voters has received.
-        ///
-        /// Errors: BAD_REQUEST, BAD_CURSOR, LIMIT_REACHED (watch streams), NOT_SERVED, STOPPING.
-        pub async fn watch_names(
-            &mut self,
-            request: impl tonic::IntoRequest<super::WatchNamesRequest>,
-        ) -> std::result::Result<
-            tonic::Response<tonic::codec::Streaming<super::WatchNamesResponse>>,
-            tonic::Status,
-        > {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = crate::public_codec::PublicCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/quorate.v1.NameService/WatchNames",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("quorate.v1.NameService", "WatchNames"));
-            self.inner.server_streaming(req, path, codec).await
-        }
-        /// Frees reserved names, locks and elections. A name is reserved while a former holder may still rely on it: because
-        /// its session expired or was ended by an operator, or because a majority of the voters restarted.
-        ///
-        /// This is for operators who know that the former holders have ended; otherwise two programs may use one lock at the
-        /// same time. Safe to retry: names that are not reserved do not change.
-        ///
-        /// Errors: BAD_REQUEST, NAME_DELAYED (after a loss of the coordination state all names are reserved: leave `path`
-        /// empty), CLUSTER_STATE (the name is that of a service whose lost node is not fenced, or is connected again),
-        /// NOT_SERVED, OUTCOME_UNKNOWN.
-        pub async fn end_reservation(
-            &mut self,
-            request: impl tonic::IntoRequest<super::EndReservationRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::EndReservationResponse>,
-            tonic::Status,
-        > {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = crate::public_codec::PublicCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/quorate.v1.NameService/EndReservation",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("quorate.v1.NameService", "EndReservation"));
-            self.inner.unary(req, path, codec).await
-        }
-    }
-}
-/// Generated server implementations.
-pub mod name_service_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-        clippy::double_must_use,
-    )]
-    use tonic::codegen::*;
-    /// Generated trait containing gRPC methods that should be implemented for use with NameServiceServer.
-    #[async_trait]
-    pub trait NameService: std::marker::Send + std::marker::Sync + 'static {
-        /// Binds a path to a value, or changes the value of a binding that the session already has. Does not wait for other
-        /// clients. Safe to retry with the same `request_id`, also at another agent: the change is made once, and every
-        /// attempt gets the same response.
-        ///
-        /// Errors: BAD_REQUEST, SESSION_REQUIRED and the other SESSION reasons, NAME_HELD, NAME_DELAYED, NAME_CHANGED,
-        /// NAME_MISMATCH, LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN.
-        async fn bind_name(
-            &self,
-            request: tonic::Request<super::BindNameRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::BindNameResponse>,
-            tonic::Status,
-        >;
-        /// Removes a binding of the session. Safe to retry with the same `request_id`.
-        ///
-        /// Errors: BAD_REQUEST, SESSION_REQUIRED and the other SESSION reasons, NAME_NOT_HELD, NAME_CHANGED, NAME_MISMATCH,
-        /// NOT_SERVED, OUTCOME_UNKNOWN.
-        async fn unbind_name(
-            &self,
-            request: tonic::Request<super::UnbindNameRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::UnbindNameResponse>,
-            tonic::Status,
-        >;
-        /// Returns the bindings of one path: none if the name is free, several if it is shared. Safe to retry.
-        ///
-        /// Errors: BAD_REQUEST, NOT_SERVED.
-        async fn get_name(
-            &self,
-            request: tonic::Request<super::GetNameRequest>,
-        ) -> std::result::Result<tonic::Response<super::GetNameResponse>, tonic::Status>;
-        /// Lists the bindings of all paths with a given prefix, sorted by path. Safe to retry.
-        ///
-        /// Errors: BAD_REQUEST, BAD_PAGE_TOKEN, NOT_SERVED.
-        async fn list_names(
-            &self,
-            request: tonic::Request<super::ListNamesRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::ListNamesResponse>,
-            tonic::Status,
-        >;
-        /// Server streaming response type for the WatchNames method.
-        type WatchNamesStream: tonic::codegen::tokio_stream::Stream<
-                Item = std::result::Result<super::WatchNamesResponse, tonic::Status>,
-            >
-            + std::marker::Send
-            + 'static;
-        /// Streams the bindings of all paths with a given prefix: the current bindings first, then every change in order.
-        /// Sends bookmarks while nothing changes.
-        ///
-        /// The stream can be resumed after the cursor of any message, at any agent. The agent then sends the missed changes.
-        /// If it no longer has them, or if the client reads too slowly, it sends a new snapshot with the reason, so no change
-        /// is lost silently. The stream contains only changes that a majority of the voters has received.
-        ///
-        /// Errors: BAD_REQUEST, BAD_CURSOR, LIMIT_REACHED (watch streams), NOT_SERVED, STOPPING.
-        async fn watch_names(
-            &self,
-            request: tonic::Request<super::WatchNamesRequest>,
-        ) -> std::result::Result<tonic::Response<Self::WatchNamesStream>, tonic::Status>;
-        /// Frees reserved names, locks and elections. A name is reserved while a former holder may still rely on it: because
-        /// its session expired or was ended by an operator, or because a majority of the voters restarted.
-        ///
-        /// This is for operators who know that the former holders have ended; otherwise two programs may use one lock at the
-        /// same time. Safe to retry: names that are not reserved do not change.
-        ///
-        /// Errors: BAD_REQUEST, NAME_DELAYED (after a loss of the coordination state all names are reserved: leave `path`
-        /// empty), CLUSTER_STATE (the name is that of a service whose lost node is not fenced, or is connected again),
-        /// NOT_SERVED, OUTCOME_UNKNOWN.
-        async fn end_reservation(
-            &self,
-            request: tonic::Request<super::EndReservationRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::EndReservationResponse>,
-            tonic::Status,
-        >;
-    }
-    /// Binds values to hierarchical paths. Each binding belongs to a session, is exclusive or shared, and is removed when
-    /// the session ends. Locks and elections are names too: they appear here, but only LockService and ElectionService
-    /// change them.
-    ///
-    /// A path consists of segments separated by '/'. A segment has 1 to 255 bytes, contains no control characters, and is
-    /// neither '.' nor '..'. A path has at most 1,024 bytes. During a change of leader, a change may wait up to 10 s; then
-    /// it fails with NOT_SERVED.
-    #[derive(Debug)]
-    pub struct NameServiceServer<T> {
-        inner: Arc<T>,
-        accept_compression_encodings: EnabledCompressionEncodings,
-        send_compression_encodings: EnabledCompressionEncodings,
-        max_decoding_message_size: Option<usize>,
-        max_encoding_message_size: Option<usize>,
-    }
-    impl<T> NameServiceServer<T> {
-        pub fn new(inner: T) -> Self {
-            Self::from_arc(Arc::new(inner))
-        }
-        pub fn from_arc(inner: Arc<T>) -> Self {
-            Self {
-                inner,
-                accept_compression_encodings: Default::default(),
-                send_compression_encodings: Default::default(),
-                max_decoding_message_size: None,
-                max_encoding_message_size: None,
-            }
-        }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
-        where
-            F: tonic::service::Interceptor,
-        {
-            InterceptedService::new(Self::new(inner), interceptor)
-        }
-        /// Enable decompressing requests with the given encoding.
-        #[must_use]
-        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.accept_compression_encodings.enable(encoding);
-            self
-        }
-        /// Compress responses with the given encoding, if the client supports it.
-        #[must_use]
-        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.send_compression_encodings.enable(encoding);
-            self
-        }
-        /// Limits the maximum size of a decoded message.
-        ///
-        /// Default: `4MB`
-        #[must_use]
-        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
-            self.max_decoding_message_size = Some(limit);
-            self
-        }
-        /// Limits the maximum size of an encoded message.
-        ///
-        /// Default: `usize::MAX`
-        #[must_use]
-        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
-            self.max_encoding_message_size = Some(limit);
-            self
-        }
-    }
-    impl<T, B> tonic::codegen::Service<http::Request<B>> for NameServiceServer<T>
-    where
-        T: NameService,
-        B: Body + std::marker::Send + 'static,
-        B::Error: Into<StdError> + std::marker::Send + 'static,
-    {
-        type Response = http::Response<tonic::body::Body>;
-        type Error = std::convert::Infallible;
-        type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
-            Poll::Ready(Ok(()))
-        }
-        fn call(&mut self, req: http::Request<B>) -> Self::Future {
-            match req.uri().path() {
-                "/quorate.v1.NameService/BindName" => {
-                    #[allow(non_camel_case_types)]
-                    struct BindNameSvc<T: NameService>(pub Arc<T>);
-                    impl<
-                        T: NameService,
-                    > tonic::server::UnaryService<super::BindNameRequest>
-                    for BindNameSvc<T> {
-                        type Response = super::BindNameResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::BindNameRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as NameService>::bind_name(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = BindNameSvc(inner);
-                        let codec = crate::public_codec::PublicCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/quorate.v1.NameService/UnbindName" => {
-                    #[allow(non_camel_case_types)]
-                    struct UnbindNameSvc<T: NameService>(pub Arc<T>);
-                    impl<
-                        T: NameService,
-                    > tonic::server::UnaryService<super::UnbindNameRequest>
-                    for UnbindNameSvc<T> {
-                        type Response = super::UnbindNameResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::UnbindNameRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as NameService>::unbind_name(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = UnbindNameSvc(inner);
-                        let codec = crate::public_codec::PublicCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/quorate.v1.NameService/GetName" => {
-                    #[allow(non_camel_case_types)]
-                    struct GetNameSvc<T: NameService>(pub Arc<T>);
-                    impl<
-                        T: NameService,
-                    > tonic::server::UnaryService<super::GetNameRequest>
-                    for GetNameSvc<T> {
-                        type Response = super::GetNameResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::GetNameRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as NameService>::get_name(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = GetNameSvc(inner);
-                        let codec = crate::public_codec::PublicCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/quorate.v1.NameService/ListNames" => {
-                    #[allow(non_camel_case_types)]
-                    struct ListNamesSvc<T: NameService>(pub Arc<T>);
-                    impl<
-                        T: NameService,
-                    > tonic::server::UnaryService<super::ListNamesRequest>
-                    for ListNamesSvc<T> {
-                        type Response = super::ListNamesResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ListNamesRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as NameService>::list_names(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ListNamesSvc(inner);
-                        let codec = crate::public_codec::PublicCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/quorate.v1.NameService/WatchNames" => {
-                    #[allow(non_camel_case_types)]
-                    struct WatchNamesSvc<T: NameService>(pub Arc<T>);
-                    impl<
-                        T: NameService,
-                    > tonic::server::ServerStreamingService<super::WatchNamesRequest>
-                    for WatchNamesSvc<T> {
-                        type Response = super::WatchNamesResponse;
-                        type ResponseStream = T::WatchNamesStream;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::ResponseStream>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::WatchNamesRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as NameService>::watch_names(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = WatchNamesSvc(inner);
-                        let codec = crate::public_codec::PublicCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.server_streaming(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/quorate.v1.NameService/EndReservation" => {
-                    #[allow(non_camel_case_types)]
-                    struct EndReservationSvc<T: NameService>(pub Arc<T>);
-                    impl<
-                        T: NameService,
-                    > tonic::server::UnaryService<super::EndReservationRequest>
-                    for EndReservationSvc<T> {
-                        type Response = super::EndReservationResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::EndReservationRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as NameService>::end_reservation(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = EndReservationSvc(inner);
-                        let codec = crate::public_codec::PublicCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
-            }
-        }
-    }
-    impl<T> Clone for NameServiceServer<T> {
-        fn clone(&self) -> Self {
-            let inner = self.inner.clone();
-            Self {
-                inner,
-                accept_compression_encodings: self.accept_compression_encodings,
-                send_compression_encodings: self.send_compression_encodings,
-                max_decoding_message_size: self.max_decoding_message_size,
-                max_encoding_message_size: self.max_encoding_message_size,
-            }
-        }
-    }
-    /// Generated gRPC service name
-    pub const SERVICE_NAME: &str = "quorate.v1.NameService";
-    impl<T> tonic::server::NamedService for NameServiceServer<T> {
-        const NAME: &'static str = SERVICE_NAME;
-    }
-}
 /// Quorum status of a node.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Quorum {
@@ -8252,6 +8270,13 @@ pub struct Service {
     /// always has them.
     #[prost(bool, tag = "34")]
     pub pacemaker_commands: bool,
+    /// Harms that this definition may do. ApplyServices refuses a definition with a risk that is not listed here.
+    #[prost(enumeration = "Risk", repeated, tag = "35")]
+    pub accept_risks: ::prost::alloc::vec::Vec<i32>,
+    /// Name of the resource as a resource agent sees it in OCF_RESOURCE_INSTANCE, from which it may derive names of files,
+    /// containers and disks: at most 128 characters of A-Z, a-z, 0-9, '\_', '-' and '.'. Empty means `name`.
+    #[prost(string, tag = "36")]
+    pub resource_name: ::prost::alloc::string::String,
     /// Kind of service, which determines how it is run; required.
     #[prost(oneof = "service::Kind", tags = "3, 4, 5, 6, 25")]
     pub kind: ::core::option::Option<service::Kind>,
@@ -8341,6 +8366,9 @@ pub struct Promotion {
     /// unset, 20 s or that minimum. Needs `score`.
     #[prost(message, optional, tag = "13")]
     pub max_lag: ::core::option::Option<::prost_types::Duration>,
+    /// How the instances replicate, which decides what a failover waits for.
+    #[prost(enumeration = "Replication", tag = "14")]
+    pub replication: i32,
 }
 /// A program to run.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -8632,6 +8660,9 @@ pub struct ApplyServicesResponse {
     /// Failover times that are new or change. Services that wait for a proof or an operator have none.
     #[prost(message, repeated, tag = "7")]
     pub failover_times: ::prost::alloc::vec::Vec<FailoverTime>,
+    /// What a failover will wait for, for each service whose wait has no time limit and is new.
+    #[prost(message, repeated, tag = "8")]
+    pub failover_waits: ::prost::alloc::vec::Vec<FailoverWait>,
 }
 /// The time for which a service waits after the loss of its node.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -8642,6 +8673,16 @@ pub struct FailoverTime {
     /// Longest time from the first grant without the node to its start, without the start times of its dependencies.
     #[prost(message, optional, tag = "2")]
     pub time: ::core::option::Option<::prost_types::Duration>,
+}
+/// What the failover of a service waits for, beyond time.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FailoverWait {
+    /// Name of the service or role.
+    #[prost(string, tag = "1")]
+    pub service: ::prost::alloc::string::String,
+    /// Human-readable description of the wait, and of what shortens it.
+    #[prost(string, tag = "2")]
+    pub reason: ::prost::alloc::string::String,
 }
 /// A change of a service's definition.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -9383,6 +9424,96 @@ pub struct Isolated {
     #[prost(enumeration = "Phase", tag = "1")]
     pub phase: i32,
 }
+/// How the instances of a promoted role replicate. With a `score` command and one promoted instance, a planned change
+/// always waits until the successor has all data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum Replication {
+    /// Unknown, so no write is given up: the role waits for the instance that was promoted last, or for a forced
+    /// switchover.
+    Unspecified = 0,
+    /// The promoted instance confirms a write only when one of any `min_ready` instances has it. A failover loses nothing,
+    /// and needs no proof unless `fencing` says so.
+    Synchronous = 1,
+    /// A failover may lose the last confirmed writes. It follows when the node of the promoted instance is lost, or when
+    /// that instance keeps failing.
+    Asynchronous = 2,
+}
+impl Replication {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "REPLICATION_UNSPECIFIED",
+            Self::Synchronous => "REPLICATION_SYNCHRONOUS",
+            Self::Asynchronous => "REPLICATION_ASYNCHRONOUS",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "REPLICATION_UNSPECIFIED" => Some(Self::Unspecified),
+            "REPLICATION_SYNCHRONOUS" => Some(Self::Synchronous),
+            "REPLICATION_ASYNCHRONOUS" => Some(Self::Asynchronous),
+            _ => None,
+        }
+    }
+}
+/// A harm that a definition may do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum Risk {
+    /// Unspecified, or a value that is newer than this schema.
+    Unspecified = 0,
+    /// A change of roles can lose confirmed writes.
+    LostWrites = 1,
+    /// Several instances can accept writes at once.
+    SeveralPrimaries = 2,
+    /// The service, or its storage, can be in use on two nodes or sites at once.
+    RunsTwice = 3,
+    /// The service can run without the storage that it needs.
+    MissingStorage = 4,
+    /// The fencing tokens of the service can fall.
+    FallingTokens = 5,
+    /// A loss of quorum makes a watchdog reset the node.
+    NodeReset = 6,
+    /// The resource agent ignores a parameter, which may be mistyped.
+    UnknownParameters = 7,
+}
+impl Risk {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "RISK_UNSPECIFIED",
+            Self::LostWrites => "RISK_LOST_WRITES",
+            Self::SeveralPrimaries => "RISK_SEVERAL_PRIMARIES",
+            Self::RunsTwice => "RISK_RUNS_TWICE",
+            Self::MissingStorage => "RISK_MISSING_STORAGE",
+            Self::FallingTokens => "RISK_FALLING_TOKENS",
+            Self::NodeReset => "RISK_NODE_RESET",
+            Self::UnknownParameters => "RISK_UNKNOWN_PARAMETERS",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "RISK_UNSPECIFIED" => Some(Self::Unspecified),
+            "RISK_LOST_WRITES" => Some(Self::LostWrites),
+            "RISK_SEVERAL_PRIMARIES" => Some(Self::SeveralPrimaries),
+            "RISK_RUNS_TWICE" => Some(Self::RunsTwice),
+            "RISK_MISSING_STORAGE" => Some(Self::MissingStorage),
+            "RISK_FALLING_TOKENS" => Some(Self::FallingTokens),
+            "RISK_NODE_RESET" => Some(Self::NodeReset),
+            "RISK_UNKNOWN_PARAMETERS" => Some(Self::UnknownParameters),
+            _ => None,
+        }
+    }
+}
 /// Behaviour of a service when its node has lost quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -9459,9 +9590,10 @@ impl Failover {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum Fencing {
-    /// FENCING_REQUIRED for a resource agent for storage in a cluster that has a fence device; otherwise FENCING_NONE.
+    /// A proof is needed for what outlives its processes (a resource agent or a systemd unit with a number of instances),
+    /// and for a promoted role. With REPLICATION_SYNCHRONOUS, only storage needs one.
     Unspecified = 0,
-    /// Another node starts the instance after `grace` and `loss_timeout`.
+    /// Another node starts the instance after `grace` and `loss_timeout`, even if it still runs on the lost node.
     None = 1,
     /// Another node starts it only after a proof. Not allowed with `every_member` or FAILOVER_MANUAL.
     Required = 2,
@@ -10983,6 +11115,9 @@ pub struct GetSessionRequest {
     /// Public id of the session, such as "7-42".
     #[prost(string, tag = "1")]
     pub session_id: ::prost::alloc::string::String,
+    /// Required consistency of the response.
+    #[prost(enumeration = "Consistency", tag = "2")]
+    pub consistency: i32,
     /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
     #[prost(bool, tag = "15")]
     pub require_quorum: bool,
@@ -11006,6 +11141,9 @@ pub struct ListSessionsRequest {
     /// `next_page_token` of the previous page; empty for the first page.
     #[prost(string, tag = "2")]
     pub page_token: ::prost::alloc::string::String,
+    /// Required consistency of the response.
+    #[prost(enumeration = "Consistency", tag = "3")]
+    pub consistency: i32,
     /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
     #[prost(bool, tag = "15")]
     pub require_quorum: bool,
@@ -11216,7 +11354,7 @@ pub mod session_service_client {
                 .insert(GrpcMethod::new("quorate.v1.SessionService", "KeepAlive"));
             self.inner.streaming(req, path, codec).await
         }
-        /// Returns one session, as this agent knows it. Does not block. Safe to retry.
+        /// Returns one session. Safe to retry.
         ///
         /// Errors: BAD_REQUEST, SESSION_UNKNOWN, SESSION_ENDED, SESSION_LOST, NOT_SERVED.
         pub async fn get_session(
@@ -11243,7 +11381,7 @@ pub mod session_service_client {
                 .insert(GrpcMethod::new("quorate.v1.SessionService", "GetSession"));
             self.inner.unary(req, path, codec).await
         }
-        /// Lists the sessions that this agent knows, in the order in which they were opened. Does not block. Safe to retry.
+        /// Lists the sessions, in the order in which they were opened. Safe to retry.
         ///
         /// Errors: BAD_REQUEST, BAD_PAGE_TOKEN, NOT_SERVED.
         pub async fn list_sessions(
@@ -11379,7 +11517,7 @@ pub mod session_service_server {
             &self,
             request: tonic::Request<tonic::Streaming<super::KeepAliveRequest>>,
         ) -> std::result::Result<tonic::Response<Self::KeepAliveStream>, tonic::Status>;
-        /// Returns one session, as this agent knows it. Does not block. Safe to retry.
+        /// Returns one session. Safe to retry.
         ///
         /// Errors: BAD_REQUEST, SESSION_UNKNOWN, SESSION_ENDED, SESSION_LOST, NOT_SERVED.
         async fn get_session(
@@ -11389,7 +11527,7 @@ pub mod session_service_server {
             tonic::Response<super::GetSessionResponse>,
             tonic::Status,
         >;
-        /// Lists the sessions that this agent knows, in the order in which they were opened. Does not block. Safe to retry.
+        /// Lists the sessions, in the order in which they were opened. Safe to retry.
         ///
         /// Errors: BAD_REQUEST, BAD_PAGE_TOKEN, NOT_SERVED.
         async fn list_sessions(
@@ -13654,7 +13792,7 @@ pub mod value_service_client {
         }
         /// Returns one value. Safe to retry.
         ///
-        /// Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LATEST, and at
+        /// Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LOCAL only at
         /// nodes that do not vote), REVISION_COMPACTED.
         pub async fn get_value(
             &mut self,
@@ -14014,7 +14152,7 @@ pub mod value_service_server {
     pub trait ValueService: std::marker::Send + std::marker::Sync + 'static {
         /// Returns one value. Safe to retry.
         ///
-        /// Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LATEST, and at
+        /// Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LOCAL only at
         /// nodes that do not vote), REVISION_COMPACTED.
         async fn get_value(
             &self,
@@ -15390,6 +15528,10 @@ pub struct ReleaseLockRequest {
     /// Idempotency key: at most 128 bytes. Retry with the same key; use a new key for each new request.
     #[prost(string, tag = "4")]
     pub request_id: ::prost::alloc::string::String,
+    /// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+    /// repeats the first response, or fails with REQUEST_FORGOTTEN.
+    #[prost(message, optional, tag = "14")]
+    pub request_age: ::core::option::Option<::prost_types::Duration>,
 }
 /// Response message for ReleaseLock.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -16184,6 +16326,10 @@ pub struct ProclaimRequest {
     /// Idempotency key: at most 128 bytes. Retry with the same key; use a new key for each new request.
     #[prost(string, tag = "4")]
     pub request_id: ::prost::alloc::string::String,
+    /// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+    /// repeats the first response, or fails with REQUEST_FORGOTTEN.
+    #[prost(message, optional, tag = "14")]
+    pub request_age: ::core::option::Option<::prost_types::Duration>,
 }
 /// Response message for Proclaim.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -16204,6 +16350,10 @@ pub struct ResignRequest {
     /// Idempotency key: at most 128 bytes. Retry with the same key; use a new key for each new request.
     #[prost(string, tag = "3")]
     pub request_id: ::prost::alloc::string::String,
+    /// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+    /// repeats the first response, or fails with REQUEST_FORGOTTEN.
+    #[prost(message, optional, tag = "14")]
+    pub request_age: ::core::option::Option<::prost_types::Duration>,
 }
 /// Response message for Resign.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -19345,7 +19495,10 @@ pub struct SetSettingResponse {
 /// Request message for Backup.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct BackupRequest {
-    /// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+    /// True to accept a backup that may lack confirmed changes, from an agent without quorum. `header.stale` marks it.
+    #[prost(bool, tag = "1")]
+    pub allow_stale: bool,
+    /// True to fail with STALE if the agent is cut off or has not joined, even with `allow_stale`.
     #[prost(bool, tag = "15")]
     pub require_quorum: bool,
 }
@@ -19605,10 +19758,10 @@ pub mod admin_service_client {
         /// Returns a backup of the cluster database and all durable values. The stream contains a file in pieces: write them
         /// one after the other.
         ///
-        /// The backup has every change that was confirmed before the call, unless `header.stale` is set. A backup does not
-        /// disturb the cluster. Safe to retry. Errors: CLUSTER_STATE if the cluster was never formed, or if there are durable
-        /// values and the node does not vote (ask a voter); QUORUM_LOST at a node without a copy while it knows no leader;
-        /// BAD_REQUEST if the caller reads nothing for 60 s.
+        /// The backup has every change that was confirmed before the call. A backup does not disturb the cluster. Safe to
+        /// retry. Errors: STALE if the agent cannot confirm that, unless `allow_stale` is set; CLUSTER_STATE if the cluster was
+        /// never formed, or if there are durable values and the node does not vote (ask a voter); QUORUM_LOST at a node without
+        /// a copy while it knows no leader; BAD_REQUEST if the caller reads nothing for 60 s.
         pub async fn backup(
             &mut self,
             request: impl tonic::IntoRequest<super::BackupRequest>,
@@ -19789,10 +19942,10 @@ pub mod admin_service_server {
         /// Returns a backup of the cluster database and all durable values. The stream contains a file in pieces: write them
         /// one after the other.
         ///
-        /// The backup has every change that was confirmed before the call, unless `header.stale` is set. A backup does not
-        /// disturb the cluster. Safe to retry. Errors: CLUSTER_STATE if the cluster was never formed, or if there are durable
-        /// values and the node does not vote (ask a voter); QUORUM_LOST at a node without a copy while it knows no leader;
-        /// BAD_REQUEST if the caller reads nothing for 60 s.
+        /// The backup has every change that was confirmed before the call. A backup does not disturb the cluster. Safe to
+        /// retry. Errors: STALE if the agent cannot confirm that, unless `allow_stale` is set; CLUSTER_STATE if the cluster was
+        /// never formed, or if there are durable values and the node does not vote (ask a voter); QUORUM_LOST at a node without
+        /// a copy while it knows no leader; BAD_REQUEST if the caller reads nothing for 60 s.
         async fn backup(
             &self,
             request: tonic::Request<super::BackupRequest>,

@@ -1018,7 +1018,9 @@ func (x *SetSettingResponse) GetHeader() *ResponseHeader {
 // Request message for Backup.
 type BackupRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
+	// True to accept a backup that may lack confirmed changes, from an agent without quorum. `header.stale` marks it.
+	AllowStale bool `protobuf:"varint,1,opt,name=allow_stale,json=allowStale,proto3" json:"allow_stale,omitempty"`
+	// True to fail with STALE if the agent is cut off or has not joined, even with `allow_stale`.
 	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1052,6 +1054,13 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
 	return file_quorate_v1_admin_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *BackupRequest) GetAllowStale() bool {
+	if x != nil {
+		return x.AllowStale
+	}
+	return false
 }
 
 func (x *BackupRequest) GetRequireQuorum() bool {
@@ -1429,8 +1438,10 @@ const file_quorate_v1_admin_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"H\n" +
 	"\x12SetSettingResponse\x122\n" +
-	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\"6\n" +
-	"\rBackupRequest\x12%\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\"W\n" +
+	"\rBackupRequest\x12\x1f\n" +
+	"\vallow_stale\x18\x01 \x01(\bR\n" +
+	"allowStale\x12%\n" +
 	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\xc9\x01\n" +
 	"\x0eBackupResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x14\n" +

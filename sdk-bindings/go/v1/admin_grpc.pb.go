@@ -53,10 +53,10 @@ type AdminServiceClient interface {
 	// Returns a backup of the cluster database and all durable values. The stream contains a file in pieces: write them
 	// one after the other.
 	//
-	// The backup has every change that was confirmed before the call, unless `header.stale` is set. A backup does not
-	// disturb the cluster. Safe to retry. Errors: CLUSTER_STATE if the cluster was never formed, or if there are durable
-	// values and the node does not vote (ask a voter); QUORUM_LOST at a node without a copy while it knows no leader;
-	// BAD_REQUEST if the caller reads nothing for 60 s.
+	// The backup has every change that was confirmed before the call. A backup does not disturb the cluster. Safe to
+	// retry. Errors: STALE if the agent cannot confirm that, unless `allow_stale` is set; CLUSTER_STATE if the cluster was
+	// never formed, or if there are durable values and the node does not vote (ask a voter); QUORUM_LOST at a node without
+	// a copy while it knows no leader; BAD_REQUEST if the caller reads nothing for 60 s.
 	Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BackupResponse], error)
 	// Restores a backup: the choice of voters, settings, evictions, history, services and durable values. Durable values
 	// of the backup replace all existing ones; see `values_kept` for the exception. Members, current voters and
@@ -204,10 +204,10 @@ type AdminServiceServer interface {
 	// Returns a backup of the cluster database and all durable values. The stream contains a file in pieces: write them
 	// one after the other.
 	//
-	// The backup has every change that was confirmed before the call, unless `header.stale` is set. A backup does not
-	// disturb the cluster. Safe to retry. Errors: CLUSTER_STATE if the cluster was never formed, or if there are durable
-	// values and the node does not vote (ask a voter); QUORUM_LOST at a node without a copy while it knows no leader;
-	// BAD_REQUEST if the caller reads nothing for 60 s.
+	// The backup has every change that was confirmed before the call. A backup does not disturb the cluster. Safe to
+	// retry. Errors: STALE if the agent cannot confirm that, unless `allow_stale` is set; CLUSTER_STATE if the cluster was
+	// never formed, or if there are durable values and the node does not vote (ask a voter); QUORUM_LOST at a node without
+	// a copy while it knows no leader; BAD_REQUEST if the caller reads nothing for 60 s.
 	Backup(*BackupRequest, grpc.ServerStreamingServer[BackupResponse]) error
 	// Restores a backup: the choice of voters, settings, evictions, history, services and durable values. Durable values
 	// of the backup replace all existing ones; see `values_kept` for the exception. Members, current voters and

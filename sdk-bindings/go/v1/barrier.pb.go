@@ -1013,6 +1013,8 @@ type GetBarrierRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Path of the barrier.
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// Required consistency of the response.
+	Consistency Consistency `protobuf:"varint,2,opt,name=consistency,proto3,enum=quorate.v1.Consistency" json:"consistency,omitempty"`
 	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
 	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1054,6 +1056,13 @@ func (x *GetBarrierRequest) GetPath() string {
 		return x.Path
 	}
 	return ""
+}
+
+func (x *GetBarrierRequest) GetConsistency() Consistency {
+	if x != nil {
+		return x.Consistency
+	}
+	return Consistency_CONSISTENCY_UNSPECIFIED
 }
 
 func (x *GetBarrierRequest) GetRequireQuorum() bool {
@@ -1127,6 +1136,8 @@ type ListBarriersRequest struct {
 	PageSize uint32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// `next_page_token` of the previous page; empty for the first page.
 	PageToken string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Required consistency of the response.
+	Consistency Consistency `protobuf:"varint,4,opt,name=consistency,proto3,enum=quorate.v1.Consistency" json:"consistency,omitempty"`
 	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
 	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1182,6 +1193,13 @@ func (x *ListBarriersRequest) GetPageToken() string {
 		return x.PageToken
 	}
 	return ""
+}
+
+func (x *ListBarriersRequest) GetConsistency() Consistency {
+	if x != nil {
+		return x.Consistency
+	}
+	return Consistency_CONSISTENCY_UNSPECIFIED
 }
 
 func (x *ListBarriersRequest) GetRequireQuorum() bool {
@@ -1471,7 +1489,10 @@ type AbortBarrierRequest struct {
 	// Human-readable reason: at most 128 bytes.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Idempotency key: at most 128 bytes. Retry with the same key; use a new key for each new request.
-	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+	// repeats the first response, or fails with REQUEST_FORGOTTEN.
+	RequestAge    *durationpb.Duration `protobuf:"bytes,14,opt,name=request_age,json=requestAge,proto3" json:"request_age,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1534,6 +1555,13 @@ func (x *AbortBarrierRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *AbortBarrierRequest) GetRequestAge() *durationpb.Duration {
+	if x != nil {
+		return x.RequestAge
+	}
+	return nil
+}
+
 // Response message for AbortBarrier.
 type AbortBarrierResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1594,7 +1622,7 @@ var File_quorate_v1_barrier_proto protoreflect.FileDescriptor
 const file_quorate_v1_barrier_proto_rawDesc = "" +
 	"\n" +
 	"\x18quorate/v1/barrier.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x17quorate/v1/rights.proto\"\xc7\x02\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\xc7\x02\n" +
 	"\vBarrierPlan\x12\x16\n" +
 	"\x05count\x18\x01 \x01(\rH\x00R\x05count\x125\n" +
 	"\amembers\x18\x02 \x01(\v2\x19.quorate.v1.MemberPartiesH\x00R\amembers\x120\n" +
@@ -1672,18 +1700,20 @@ const file_quorate_v1_barrier_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
-	"generation\"N\n" +
+	"generation\"\x89\x01\n" +
 	"\x11GetBarrierRequest\x12\x12\n" +
-	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x129\n" +
+	"\vconsistency\x18\x02 \x01(\x0e2\x17.quorate.v1.ConsistencyR\vconsistency\x12%\n" +
 	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"w\n" +
 	"\x12GetBarrierResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12-\n" +
-	"\abarrier\x18\x02 \x01(\v2\x13.quorate.v1.BarrierR\abarrier\"\x90\x01\n" +
+	"\abarrier\x18\x02 \x01(\v2\x13.quorate.v1.BarrierR\abarrier\"\xcb\x01\n" +
 	"\x13ListBarriersRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1b\n" +
 	"\tpage_size\x18\x02 \x01(\rR\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x03 \x01(\tR\tpageToken\x12%\n" +
+	"page_token\x18\x03 \x01(\tR\tpageToken\x129\n" +
+	"\vconsistency\x18\x04 \x01(\x0e2\x17.quorate.v1.ConsistencyR\vconsistency\x12%\n" +
 	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\xa3\x01\n" +
 	"\x14ListBarriersResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12/\n" +
@@ -1699,13 +1729,15 @@ const file_quorate_v1_barrier_proto_rawDesc = "" +
 	"no_barrier\x18\x03 \x01(\v2\x15.quorate.v1.NoBarrierH\x00R\tnoBarrier\x122\n" +
 	"\bbookmark\x18\x04 \x01(\v2\x14.quorate.v1.BookmarkH\x00R\bbookmarkB\t\n" +
 	"\amessage\"\v\n" +
-	"\tNoBarrier\"z\n" +
+	"\tNoBarrier\"\xb6\x01\n" +
 	"\x13AbortBarrierRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x04 \x01(\tR\trequestId\"j\n" +
+	"request_id\x18\x04 \x01(\tR\trequestId\x12:\n" +
+	"\vrequest_age\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"requestAge\"j\n" +
 	"\x14AbortBarrierResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1e\n" +
 	"\n" +
@@ -1770,6 +1802,7 @@ var file_quorate_v1_barrier_proto_goTypes = []any{
 	(*durationpb.Duration)(nil),  // 23: google.protobuf.Duration
 	(*ResponseHeader)(nil),       // 24: quorate.v1.ResponseHeader
 	(*Bookmark)(nil),             // 25: quorate.v1.Bookmark
+	(Consistency)(0),             // 26: quorate.v1.Consistency
 }
 var file_quorate_v1_barrier_proto_depIdxs = []int32{
 	2,  // 0: quorate.v1.BarrierPlan.members:type_name -> quorate.v1.MemberParties
@@ -1786,34 +1819,37 @@ var file_quorate_v1_barrier_proto_depIdxs = []int32{
 	25, // 11: quorate.v1.AwaitBarrierResponse.bookmark:type_name -> quorate.v1.Bookmark
 	10, // 12: quorate.v1.AwaitBarrierResponse.passed:type_name -> quorate.v1.BarrierPassed
 	24, // 13: quorate.v1.LeaveBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
-	24, // 14: quorate.v1.GetBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
-	4,  // 15: quorate.v1.GetBarrierResponse.barrier:type_name -> quorate.v1.Barrier
-	24, // 16: quorate.v1.ListBarriersResponse.header:type_name -> quorate.v1.ResponseHeader
-	4,  // 17: quorate.v1.ListBarriersResponse.barriers:type_name -> quorate.v1.Barrier
-	24, // 18: quorate.v1.WatchBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
-	4,  // 19: quorate.v1.WatchBarrierResponse.barrier:type_name -> quorate.v1.Barrier
-	19, // 20: quorate.v1.WatchBarrierResponse.no_barrier:type_name -> quorate.v1.NoBarrier
-	25, // 21: quorate.v1.WatchBarrierResponse.bookmark:type_name -> quorate.v1.Bookmark
-	24, // 22: quorate.v1.AbortBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
-	6,  // 23: quorate.v1.BarrierService.EnterBarrier:input_type -> quorate.v1.EnterBarrierRequest
-	8,  // 24: quorate.v1.BarrierService.AwaitBarrier:input_type -> quorate.v1.AwaitBarrierRequest
-	11, // 25: quorate.v1.BarrierService.LeaveBarrier:input_type -> quorate.v1.LeaveBarrierRequest
-	13, // 26: quorate.v1.BarrierService.GetBarrier:input_type -> quorate.v1.GetBarrierRequest
-	15, // 27: quorate.v1.BarrierService.ListBarriers:input_type -> quorate.v1.ListBarriersRequest
-	17, // 28: quorate.v1.BarrierService.WatchBarrier:input_type -> quorate.v1.WatchBarrierRequest
-	20, // 29: quorate.v1.BarrierService.AbortBarrier:input_type -> quorate.v1.AbortBarrierRequest
-	7,  // 30: quorate.v1.BarrierService.EnterBarrier:output_type -> quorate.v1.EnterBarrierResponse
-	9,  // 31: quorate.v1.BarrierService.AwaitBarrier:output_type -> quorate.v1.AwaitBarrierResponse
-	12, // 32: quorate.v1.BarrierService.LeaveBarrier:output_type -> quorate.v1.LeaveBarrierResponse
-	14, // 33: quorate.v1.BarrierService.GetBarrier:output_type -> quorate.v1.GetBarrierResponse
-	16, // 34: quorate.v1.BarrierService.ListBarriers:output_type -> quorate.v1.ListBarriersResponse
-	18, // 35: quorate.v1.BarrierService.WatchBarrier:output_type -> quorate.v1.WatchBarrierResponse
-	21, // 36: quorate.v1.BarrierService.AbortBarrier:output_type -> quorate.v1.AbortBarrierResponse
-	30, // [30:37] is the sub-list for method output_type
-	23, // [23:30] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	26, // 14: quorate.v1.GetBarrierRequest.consistency:type_name -> quorate.v1.Consistency
+	24, // 15: quorate.v1.GetBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
+	4,  // 16: quorate.v1.GetBarrierResponse.barrier:type_name -> quorate.v1.Barrier
+	26, // 17: quorate.v1.ListBarriersRequest.consistency:type_name -> quorate.v1.Consistency
+	24, // 18: quorate.v1.ListBarriersResponse.header:type_name -> quorate.v1.ResponseHeader
+	4,  // 19: quorate.v1.ListBarriersResponse.barriers:type_name -> quorate.v1.Barrier
+	24, // 20: quorate.v1.WatchBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
+	4,  // 21: quorate.v1.WatchBarrierResponse.barrier:type_name -> quorate.v1.Barrier
+	19, // 22: quorate.v1.WatchBarrierResponse.no_barrier:type_name -> quorate.v1.NoBarrier
+	25, // 23: quorate.v1.WatchBarrierResponse.bookmark:type_name -> quorate.v1.Bookmark
+	23, // 24: quorate.v1.AbortBarrierRequest.request_age:type_name -> google.protobuf.Duration
+	24, // 25: quorate.v1.AbortBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
+	6,  // 26: quorate.v1.BarrierService.EnterBarrier:input_type -> quorate.v1.EnterBarrierRequest
+	8,  // 27: quorate.v1.BarrierService.AwaitBarrier:input_type -> quorate.v1.AwaitBarrierRequest
+	11, // 28: quorate.v1.BarrierService.LeaveBarrier:input_type -> quorate.v1.LeaveBarrierRequest
+	13, // 29: quorate.v1.BarrierService.GetBarrier:input_type -> quorate.v1.GetBarrierRequest
+	15, // 30: quorate.v1.BarrierService.ListBarriers:input_type -> quorate.v1.ListBarriersRequest
+	17, // 31: quorate.v1.BarrierService.WatchBarrier:input_type -> quorate.v1.WatchBarrierRequest
+	20, // 32: quorate.v1.BarrierService.AbortBarrier:input_type -> quorate.v1.AbortBarrierRequest
+	7,  // 33: quorate.v1.BarrierService.EnterBarrier:output_type -> quorate.v1.EnterBarrierResponse
+	9,  // 34: quorate.v1.BarrierService.AwaitBarrier:output_type -> quorate.v1.AwaitBarrierResponse
+	12, // 35: quorate.v1.BarrierService.LeaveBarrier:output_type -> quorate.v1.LeaveBarrierResponse
+	14, // 36: quorate.v1.BarrierService.GetBarrier:output_type -> quorate.v1.GetBarrierResponse
+	16, // 37: quorate.v1.BarrierService.ListBarriers:output_type -> quorate.v1.ListBarriersResponse
+	18, // 38: quorate.v1.BarrierService.WatchBarrier:output_type -> quorate.v1.WatchBarrierResponse
+	21, // 39: quorate.v1.BarrierService.AbortBarrier:output_type -> quorate.v1.AbortBarrierResponse
+	33, // [33:40] is the sub-list for method output_type
+	26, // [26:33] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_barrier_proto_init() }
@@ -1823,6 +1859,7 @@ func file_quorate_v1_barrier_proto_init() {
 	}
 	file_quorate_v1_common_proto_init()
 	file_quorate_v1_membership_proto_init()
+	file_quorate_v1_name_proto_init()
 	file_quorate_v1_rights_proto_init()
 	file_quorate_v1_barrier_proto_msgTypes[0].OneofWrappers = []any{
 		(*BarrierPlan_Count)(nil),

@@ -171,7 +171,10 @@ type ProclaimRequest struct {
 	// New value: at most 64 KiB.
 	Value []byte `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
 	// Idempotency key: at most 128 bytes. Retry with the same key; use a new key for each new request.
-	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+	// repeats the first response, or fails with REQUEST_FORGOTTEN.
+	RequestAge    *durationpb.Duration `protobuf:"bytes,14,opt,name=request_age,json=requestAge,proto3" json:"request_age,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -234,6 +237,13 @@ func (x *ProclaimRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *ProclaimRequest) GetRequestAge() *durationpb.Duration {
+	if x != nil {
+		return x.RequestAge
+	}
+	return nil
+}
+
 // Response message for Proclaim.
 type ProclaimResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -288,7 +298,10 @@ type ResignRequest struct {
 	// Path of the election.
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	// Idempotency key: at most 128 bytes. Retry with the same key; use a new key for each new request.
-	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+	// repeats the first response, or fails with REQUEST_FORGOTTEN.
+	RequestAge    *durationpb.Duration `protobuf:"bytes,14,opt,name=request_age,json=requestAge,proto3" json:"request_age,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -342,6 +355,13 @@ func (x *ResignRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *ResignRequest) GetRequestAge() *durationpb.Duration {
+	if x != nil {
+		return x.RequestAge
+	}
+	return nil
 }
 
 // Response message for Resign.
@@ -730,20 +750,24 @@ const file_quorate_v1_election_proto_rawDesc = "" +
 	"request_id\x18\x05 \x01(\tR\trequestId\"o\n" +
 	"\x10CampaignResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12'\n" +
-	"\x05token\x18\x02 \x01(\v2\x11.quorate.v1.TokenR\x05token\"t\n" +
+	"\x05token\x18\x02 \x01(\v2\x11.quorate.v1.TokenR\x05token\"\xb0\x01\n" +
 	"\x0fProclaimRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x04 \x01(\tR\trequestId\"F\n" +
+	"request_id\x18\x04 \x01(\tR\trequestId\x12:\n" +
+	"\vrequest_age\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"requestAge\"F\n" +
 	"\x10ProclaimResponse\x122\n" +
-	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\"\\\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\"\x98\x01\n" +
 	"\rResignRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\"D\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\x12:\n" +
+	"\vrequest_age\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"requestAge\"D\n" +
 	"\x0eResignResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\"\x88\x01\n" +
 	"\x10GetLeaderRequest\x12\x12\n" +
@@ -810,30 +834,32 @@ var file_quorate_v1_election_proto_depIdxs = []int32{
 	11, // 0: quorate.v1.CampaignRequest.delay:type_name -> google.protobuf.Duration
 	12, // 1: quorate.v1.CampaignResponse.header:type_name -> quorate.v1.ResponseHeader
 	13, // 2: quorate.v1.CampaignResponse.token:type_name -> quorate.v1.Token
-	12, // 3: quorate.v1.ProclaimResponse.header:type_name -> quorate.v1.ResponseHeader
-	12, // 4: quorate.v1.ResignResponse.header:type_name -> quorate.v1.ResponseHeader
-	14, // 5: quorate.v1.GetLeaderRequest.consistency:type_name -> quorate.v1.Consistency
-	12, // 6: quorate.v1.GetLeaderResponse.header:type_name -> quorate.v1.ResponseHeader
-	15, // 7: quorate.v1.GetLeaderResponse.leader:type_name -> quorate.v1.Binding
-	12, // 8: quorate.v1.ObserveLeaderResponse.header:type_name -> quorate.v1.ResponseHeader
-	15, // 9: quorate.v1.ObserveLeaderResponse.leader:type_name -> quorate.v1.Binding
-	10, // 10: quorate.v1.ObserveLeaderResponse.no_leader:type_name -> quorate.v1.NoLeader
-	16, // 11: quorate.v1.ObserveLeaderResponse.bookmark:type_name -> quorate.v1.Bookmark
-	0,  // 12: quorate.v1.ElectionService.Campaign:input_type -> quorate.v1.CampaignRequest
-	2,  // 13: quorate.v1.ElectionService.Proclaim:input_type -> quorate.v1.ProclaimRequest
-	4,  // 14: quorate.v1.ElectionService.Resign:input_type -> quorate.v1.ResignRequest
-	6,  // 15: quorate.v1.ElectionService.GetLeader:input_type -> quorate.v1.GetLeaderRequest
-	8,  // 16: quorate.v1.ElectionService.ObserveLeader:input_type -> quorate.v1.ObserveLeaderRequest
-	1,  // 17: quorate.v1.ElectionService.Campaign:output_type -> quorate.v1.CampaignResponse
-	3,  // 18: quorate.v1.ElectionService.Proclaim:output_type -> quorate.v1.ProclaimResponse
-	5,  // 19: quorate.v1.ElectionService.Resign:output_type -> quorate.v1.ResignResponse
-	7,  // 20: quorate.v1.ElectionService.GetLeader:output_type -> quorate.v1.GetLeaderResponse
-	9,  // 21: quorate.v1.ElectionService.ObserveLeader:output_type -> quorate.v1.ObserveLeaderResponse
-	17, // [17:22] is the sub-list for method output_type
-	12, // [12:17] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	11, // 3: quorate.v1.ProclaimRequest.request_age:type_name -> google.protobuf.Duration
+	12, // 4: quorate.v1.ProclaimResponse.header:type_name -> quorate.v1.ResponseHeader
+	11, // 5: quorate.v1.ResignRequest.request_age:type_name -> google.protobuf.Duration
+	12, // 6: quorate.v1.ResignResponse.header:type_name -> quorate.v1.ResponseHeader
+	14, // 7: quorate.v1.GetLeaderRequest.consistency:type_name -> quorate.v1.Consistency
+	12, // 8: quorate.v1.GetLeaderResponse.header:type_name -> quorate.v1.ResponseHeader
+	15, // 9: quorate.v1.GetLeaderResponse.leader:type_name -> quorate.v1.Binding
+	12, // 10: quorate.v1.ObserveLeaderResponse.header:type_name -> quorate.v1.ResponseHeader
+	15, // 11: quorate.v1.ObserveLeaderResponse.leader:type_name -> quorate.v1.Binding
+	10, // 12: quorate.v1.ObserveLeaderResponse.no_leader:type_name -> quorate.v1.NoLeader
+	16, // 13: quorate.v1.ObserveLeaderResponse.bookmark:type_name -> quorate.v1.Bookmark
+	0,  // 14: quorate.v1.ElectionService.Campaign:input_type -> quorate.v1.CampaignRequest
+	2,  // 15: quorate.v1.ElectionService.Proclaim:input_type -> quorate.v1.ProclaimRequest
+	4,  // 16: quorate.v1.ElectionService.Resign:input_type -> quorate.v1.ResignRequest
+	6,  // 17: quorate.v1.ElectionService.GetLeader:input_type -> quorate.v1.GetLeaderRequest
+	8,  // 18: quorate.v1.ElectionService.ObserveLeader:input_type -> quorate.v1.ObserveLeaderRequest
+	1,  // 19: quorate.v1.ElectionService.Campaign:output_type -> quorate.v1.CampaignResponse
+	3,  // 20: quorate.v1.ElectionService.Proclaim:output_type -> quorate.v1.ProclaimResponse
+	5,  // 21: quorate.v1.ElectionService.Resign:output_type -> quorate.v1.ResignResponse
+	7,  // 22: quorate.v1.ElectionService.GetLeader:output_type -> quorate.v1.GetLeaderResponse
+	9,  // 23: quorate.v1.ElectionService.ObserveLeader:output_type -> quorate.v1.ObserveLeaderResponse
+	19, // [19:24] is the sub-list for method output_type
+	14, // [14:19] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_election_proto_init() }

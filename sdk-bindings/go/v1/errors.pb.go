@@ -151,8 +151,8 @@ const (
 	// NOT_FOUND: the lease has expired, was revoked, never existed, or belongs to another account. The metadata "lease_id"
 	// has its id. Nothing was changed.
 	ErrorReason_ERROR_REASON_LEASE_NOT_FOUND ErrorReason = 40
-	// FAILED_PRECONDITION: the retry came too late, so the cluster cannot tell whether an earlier attempt made the change.
-	// The outcome is unknown. Do not retry: read the values.
+	// FAILED_PRECONDITION: the retry came too late, so the cluster has forgotten the outcome of earlier attempts. This
+	// attempt has changed nothing. Do not send it again: decide from the current state, with a condition.
 	ErrorReason_ERROR_REASON_REQUEST_FORGOTTEN ErrorReason = 41
 )
 

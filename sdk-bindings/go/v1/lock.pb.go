@@ -245,7 +245,10 @@ type ReleaseLockRequest struct {
 	// If set, releases the lock only if it was granted with this token.
 	Token *Token `protobuf:"bytes,3,opt,name=token,proto3" json:"token,omitempty"`
 	// Idempotency key: at most 128 bytes. Retry with the same key; use a new key for each new request.
-	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+	// repeats the first response, or fails with REQUEST_FORGOTTEN.
+	RequestAge    *durationpb.Duration `protobuf:"bytes,14,opt,name=request_age,json=requestAge,proto3" json:"request_age,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -306,6 +309,13 @@ func (x *ReleaseLockRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *ReleaseLockRequest) GetRequestAge() *durationpb.Duration {
+	if x != nil {
+		return x.RequestAge
+	}
+	return nil
 }
 
 // Response message for ReleaseLock.
@@ -992,13 +1002,15 @@ const file_quorate_v1_lock_proto_rawDesc = "" +
 	"request_id\x18\x03 \x01(\tR\trequestId\"r\n" +
 	"\x13AcquireLockResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12'\n" +
-	"\x05token\x18\x02 \x01(\v2\x11.quorate.v1.TokenR\x05token\"\x8a\x01\n" +
+	"\x05token\x18\x02 \x01(\v2\x11.quorate.v1.TokenR\x05token\"\xc6\x01\n" +
 	"\x12ReleaseLockRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12'\n" +
 	"\x05token\x18\x03 \x01(\v2\x11.quorate.v1.TokenR\x05token\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x04 \x01(\tR\trequestId\"I\n" +
+	"request_id\x18\x04 \x01(\tR\trequestId\x12:\n" +
+	"\vrequest_age\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"requestAge\"I\n" +
 	"\x13ReleaseLockResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\"\xc2\x01\n" +
 	"\x0fHoldLockRequest\x12\x18\n" +
@@ -1093,35 +1105,36 @@ var file_quorate_v1_lock_proto_depIdxs = []int32{
 	15, // 3: quorate.v1.AcquireLockResponse.header:type_name -> quorate.v1.ResponseHeader
 	16, // 4: quorate.v1.AcquireLockResponse.token:type_name -> quorate.v1.Token
 	16, // 5: quorate.v1.ReleaseLockRequest.token:type_name -> quorate.v1.Token
-	15, // 6: quorate.v1.ReleaseLockResponse.header:type_name -> quorate.v1.ResponseHeader
-	0,  // 7: quorate.v1.HoldLockRequest.claim:type_name -> quorate.v1.LockClaim
-	14, // 8: quorate.v1.HoldLockRequest.ttl:type_name -> google.protobuf.Duration
-	15, // 9: quorate.v1.HoldLockResponse.header:type_name -> quorate.v1.ResponseHeader
-	8,  // 10: quorate.v1.HoldLockResponse.held:type_name -> quorate.v1.LockHeld
-	9,  // 11: quorate.v1.HoldLockResponse.extended:type_name -> quorate.v1.LockExtended
-	10, // 12: quorate.v1.HoldLockResponse.lost:type_name -> quorate.v1.LockLost
-	7,  // 13: quorate.v1.HoldLockResponse.queued:type_name -> quorate.v1.LockQueued
-	16, // 14: quorate.v1.LockHeld.token:type_name -> quorate.v1.Token
-	14, // 15: quorate.v1.LockHeld.valid_for:type_name -> google.protobuf.Duration
-	14, // 16: quorate.v1.LockExtended.valid_for:type_name -> google.protobuf.Duration
-	17, // 17: quorate.v1.LockLost.reason:type_name -> quorate.v1.EndReason
-	18, // 18: quorate.v1.GetLockRequest.consistency:type_name -> quorate.v1.Consistency
-	15, // 19: quorate.v1.GetLockResponse.header:type_name -> quorate.v1.ResponseHeader
-	19, // 20: quorate.v1.GetLockResponse.holders:type_name -> quorate.v1.Binding
-	14, // 21: quorate.v1.GetLockResponse.reserved_for:type_name -> google.protobuf.Duration
-	1,  // 22: quorate.v1.LockService.AcquireLock:input_type -> quorate.v1.AcquireLockRequest
-	3,  // 23: quorate.v1.LockService.ReleaseLock:input_type -> quorate.v1.ReleaseLockRequest
-	5,  // 24: quorate.v1.LockService.HoldLock:input_type -> quorate.v1.HoldLockRequest
-	11, // 25: quorate.v1.LockService.GetLock:input_type -> quorate.v1.GetLockRequest
-	2,  // 26: quorate.v1.LockService.AcquireLock:output_type -> quorate.v1.AcquireLockResponse
-	4,  // 27: quorate.v1.LockService.ReleaseLock:output_type -> quorate.v1.ReleaseLockResponse
-	6,  // 28: quorate.v1.LockService.HoldLock:output_type -> quorate.v1.HoldLockResponse
-	12, // 29: quorate.v1.LockService.GetLock:output_type -> quorate.v1.GetLockResponse
-	26, // [26:30] is the sub-list for method output_type
-	22, // [22:26] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	14, // 6: quorate.v1.ReleaseLockRequest.request_age:type_name -> google.protobuf.Duration
+	15, // 7: quorate.v1.ReleaseLockResponse.header:type_name -> quorate.v1.ResponseHeader
+	0,  // 8: quorate.v1.HoldLockRequest.claim:type_name -> quorate.v1.LockClaim
+	14, // 9: quorate.v1.HoldLockRequest.ttl:type_name -> google.protobuf.Duration
+	15, // 10: quorate.v1.HoldLockResponse.header:type_name -> quorate.v1.ResponseHeader
+	8,  // 11: quorate.v1.HoldLockResponse.held:type_name -> quorate.v1.LockHeld
+	9,  // 12: quorate.v1.HoldLockResponse.extended:type_name -> quorate.v1.LockExtended
+	10, // 13: quorate.v1.HoldLockResponse.lost:type_name -> quorate.v1.LockLost
+	7,  // 14: quorate.v1.HoldLockResponse.queued:type_name -> quorate.v1.LockQueued
+	16, // 15: quorate.v1.LockHeld.token:type_name -> quorate.v1.Token
+	14, // 16: quorate.v1.LockHeld.valid_for:type_name -> google.protobuf.Duration
+	14, // 17: quorate.v1.LockExtended.valid_for:type_name -> google.protobuf.Duration
+	17, // 18: quorate.v1.LockLost.reason:type_name -> quorate.v1.EndReason
+	18, // 19: quorate.v1.GetLockRequest.consistency:type_name -> quorate.v1.Consistency
+	15, // 20: quorate.v1.GetLockResponse.header:type_name -> quorate.v1.ResponseHeader
+	19, // 21: quorate.v1.GetLockResponse.holders:type_name -> quorate.v1.Binding
+	14, // 22: quorate.v1.GetLockResponse.reserved_for:type_name -> google.protobuf.Duration
+	1,  // 23: quorate.v1.LockService.AcquireLock:input_type -> quorate.v1.AcquireLockRequest
+	3,  // 24: quorate.v1.LockService.ReleaseLock:input_type -> quorate.v1.ReleaseLockRequest
+	5,  // 25: quorate.v1.LockService.HoldLock:input_type -> quorate.v1.HoldLockRequest
+	11, // 26: quorate.v1.LockService.GetLock:input_type -> quorate.v1.GetLockRequest
+	2,  // 27: quorate.v1.LockService.AcquireLock:output_type -> quorate.v1.AcquireLockResponse
+	4,  // 28: quorate.v1.LockService.ReleaseLock:output_type -> quorate.v1.ReleaseLockResponse
+	6,  // 29: quorate.v1.LockService.HoldLock:output_type -> quorate.v1.HoldLockResponse
+	12, // 30: quorate.v1.LockService.GetLock:output_type -> quorate.v1.GetLockResponse
+	27, // [27:31] is the sub-list for method output_type
+	23, // [23:27] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_lock_proto_init() }

@@ -142,9 +142,9 @@ func (NameMode) EnumDescriptor() ([]byte, []int) {
 type Consistency int32
 
 const (
-	// The same as CONSISTENCY_LOCAL.
+	// The same as CONSISTENCY_LATEST.
 	Consistency_CONSISTENCY_UNSPECIFIED Consistency = 0
-	// The answering agent reads its own copy, which may be slightly out of date. This also works without quorum.
+	// The answering agent reads its own copy, which may lack confirmed changes. This also works without quorum.
 	Consistency_CONSISTENCY_LOCAL Consistency = 1
 	// The response includes every change that any agent confirmed before the call (a linearizable read). This needs a
 	// leader.
@@ -434,7 +434,10 @@ type BindNameRequest struct {
 	// binding of this path.
 	ExpectedRevision *uint64 `protobuf:"varint,5,opt,name=expected_revision,json=expectedRevision,proto3,oneof" json:"expected_revision,omitempty"`
 	// Idempotency key: at most 128 bytes. Retry with the same key; use a new key for each new request.
-	RequestId     string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+	// repeats the first response, or fails with REQUEST_FORGOTTEN.
+	RequestAge    *durationpb.Duration `protobuf:"bytes,14,opt,name=request_age,json=requestAge,proto3" json:"request_age,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -511,6 +514,13 @@ func (x *BindNameRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *BindNameRequest) GetRequestAge() *durationpb.Duration {
+	if x != nil {
+		return x.RequestAge
+	}
+	return nil
+}
+
 // Response message for BindName.
 type BindNameResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -585,7 +595,10 @@ type UnbindNameRequest struct {
 	// Removes the binding only if it was last changed at this revision.
 	ExpectedRevision *uint64 `protobuf:"varint,3,opt,name=expected_revision,json=expectedRevision,proto3,oneof" json:"expected_revision,omitempty"`
 	// Idempotency key: at most 128 bytes. Retry with the same key; use a new key for each new request.
-	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+	// repeats the first response, or fails with REQUEST_FORGOTTEN.
+	RequestAge    *durationpb.Duration `protobuf:"bytes,14,opt,name=request_age,json=requestAge,proto3" json:"request_age,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -646,6 +659,13 @@ func (x *UnbindNameRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *UnbindNameRequest) GetRequestAge() *durationpb.Duration {
+	if x != nil {
+		return x.RequestAge
+	}
+	return nil
 }
 
 // Response message for UnbindName.
@@ -1432,7 +1452,7 @@ const file_quorate_v1_name_proto_rawDesc = "" +
 	"\x05value\x18\x05 \x01(\fR\x05value\x12'\n" +
 	"\x05token\x18\x06 \x01(\v2\x11.quorate.v1.TokenR\x05token\x12+\n" +
 	"\x11modified_revision\x18\a \x01(\x04R\x10modifiedRevision\x12#\n" +
-	"\rsession_label\x18\b \x01(\tR\fsessionLabel\"\xd4\x01\n" +
+	"\rsession_label\x18\b \x01(\tR\fsessionLabel\"\x90\x02\n" +
 	"\x0fBindNameRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x14\n" +
@@ -1440,18 +1460,22 @@ const file_quorate_v1_name_proto_rawDesc = "" +
 	"\x06shared\x18\x04 \x01(\bR\x06shared\x120\n" +
 	"\x11expected_revision\x18\x05 \x01(\x04H\x00R\x10expectedRevision\x88\x01\x01\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x06 \x01(\tR\trequestIdB\x14\n" +
+	"request_id\x18\x06 \x01(\tR\trequestId\x12:\n" +
+	"\vrequest_age\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"requestAgeB\x14\n" +
 	"\x12_expected_revision\"\x9c\x01\n" +
 	"\x10BindNameResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12'\n" +
 	"\x05token\x18\x02 \x01(\v2\x11.quorate.v1.TokenR\x05token\x12+\n" +
-	"\x11modified_revision\x18\x03 \x01(\x04R\x10modifiedRevision\"\xa8\x01\n" +
+	"\x11modified_revision\x18\x03 \x01(\x04R\x10modifiedRevision\"\xe4\x01\n" +
 	"\x11UnbindNameRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x120\n" +
 	"\x11expected_revision\x18\x03 \x01(\x04H\x00R\x10expectedRevision\x88\x01\x01\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x04 \x01(\tR\trequestIdB\x14\n" +
+	"request_id\x18\x04 \x01(\tR\trequestId\x12:\n" +
+	"\vrequest_age\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"requestAgeB\x14\n" +
 	"\x12_expected_revision\"H\n" +
 	"\x12UnbindNameResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\"\x86\x01\n" +
@@ -1568,8 +1592,8 @@ var file_quorate_v1_name_proto_goTypes = []any{
 	(*NameUnbound)(nil),            // 17: quorate.v1.NameUnbound
 	(*EndReservationRequest)(nil),  // 18: quorate.v1.EndReservationRequest
 	(*EndReservationResponse)(nil), // 19: quorate.v1.EndReservationResponse
-	(*ResponseHeader)(nil),         // 20: quorate.v1.ResponseHeader
-	(*durationpb.Duration)(nil),    // 21: google.protobuf.Duration
+	(*durationpb.Duration)(nil),    // 20: google.protobuf.Duration
+	(*ResponseHeader)(nil),         // 21: quorate.v1.ResponseHeader
 	(*Bookmark)(nil),               // 22: quorate.v1.Bookmark
 	(SnapshotReason)(0),            // 23: quorate.v1.SnapshotReason
 }
@@ -1577,44 +1601,46 @@ var file_quorate_v1_name_proto_depIdxs = []int32{
 	0,  // 0: quorate.v1.Binding.kind:type_name -> quorate.v1.NameKind
 	1,  // 1: quorate.v1.Binding.mode:type_name -> quorate.v1.NameMode
 	4,  // 2: quorate.v1.Binding.token:type_name -> quorate.v1.Token
-	20, // 3: quorate.v1.BindNameResponse.header:type_name -> quorate.v1.ResponseHeader
-	4,  // 4: quorate.v1.BindNameResponse.token:type_name -> quorate.v1.Token
-	20, // 5: quorate.v1.UnbindNameResponse.header:type_name -> quorate.v1.ResponseHeader
-	2,  // 6: quorate.v1.GetNameRequest.consistency:type_name -> quorate.v1.Consistency
-	20, // 7: quorate.v1.GetNameResponse.header:type_name -> quorate.v1.ResponseHeader
-	5,  // 8: quorate.v1.GetNameResponse.bindings:type_name -> quorate.v1.Binding
-	21, // 9: quorate.v1.GetNameResponse.reserved_for:type_name -> google.protobuf.Duration
-	2,  // 10: quorate.v1.ListNamesRequest.consistency:type_name -> quorate.v1.Consistency
-	20, // 11: quorate.v1.ListNamesResponse.header:type_name -> quorate.v1.ResponseHeader
-	5,  // 12: quorate.v1.ListNamesResponse.bindings:type_name -> quorate.v1.Binding
-	21, // 13: quorate.v1.ListNamesResponse.all_reserved_for:type_name -> google.protobuf.Duration
-	20, // 14: quorate.v1.WatchNamesResponse.header:type_name -> quorate.v1.ResponseHeader
-	16, // 15: quorate.v1.WatchNamesResponse.snapshot:type_name -> quorate.v1.NameSnapshot
-	5,  // 16: quorate.v1.WatchNamesResponse.bound:type_name -> quorate.v1.Binding
-	17, // 17: quorate.v1.WatchNamesResponse.unbound:type_name -> quorate.v1.NameUnbound
-	22, // 18: quorate.v1.WatchNamesResponse.bookmark:type_name -> quorate.v1.Bookmark
-	23, // 19: quorate.v1.NameSnapshot.reason:type_name -> quorate.v1.SnapshotReason
-	5,  // 20: quorate.v1.NameSnapshot.bindings:type_name -> quorate.v1.Binding
-	5,  // 21: quorate.v1.NameUnbound.binding:type_name -> quorate.v1.Binding
-	3,  // 22: quorate.v1.NameUnbound.reason:type_name -> quorate.v1.EndReason
-	20, // 23: quorate.v1.EndReservationResponse.header:type_name -> quorate.v1.ResponseHeader
-	6,  // 24: quorate.v1.NameService.BindName:input_type -> quorate.v1.BindNameRequest
-	8,  // 25: quorate.v1.NameService.UnbindName:input_type -> quorate.v1.UnbindNameRequest
-	10, // 26: quorate.v1.NameService.GetName:input_type -> quorate.v1.GetNameRequest
-	12, // 27: quorate.v1.NameService.ListNames:input_type -> quorate.v1.ListNamesRequest
-	14, // 28: quorate.v1.NameService.WatchNames:input_type -> quorate.v1.WatchNamesRequest
-	18, // 29: quorate.v1.NameService.EndReservation:input_type -> quorate.v1.EndReservationRequest
-	7,  // 30: quorate.v1.NameService.BindName:output_type -> quorate.v1.BindNameResponse
-	9,  // 31: quorate.v1.NameService.UnbindName:output_type -> quorate.v1.UnbindNameResponse
-	11, // 32: quorate.v1.NameService.GetName:output_type -> quorate.v1.GetNameResponse
-	13, // 33: quorate.v1.NameService.ListNames:output_type -> quorate.v1.ListNamesResponse
-	15, // 34: quorate.v1.NameService.WatchNames:output_type -> quorate.v1.WatchNamesResponse
-	19, // 35: quorate.v1.NameService.EndReservation:output_type -> quorate.v1.EndReservationResponse
-	30, // [30:36] is the sub-list for method output_type
-	24, // [24:30] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	20, // 3: quorate.v1.BindNameRequest.request_age:type_name -> google.protobuf.Duration
+	21, // 4: quorate.v1.BindNameResponse.header:type_name -> quorate.v1.ResponseHeader
+	4,  // 5: quorate.v1.BindNameResponse.token:type_name -> quorate.v1.Token
+	20, // 6: quorate.v1.UnbindNameRequest.request_age:type_name -> google.protobuf.Duration
+	21, // 7: quorate.v1.UnbindNameResponse.header:type_name -> quorate.v1.ResponseHeader
+	2,  // 8: quorate.v1.GetNameRequest.consistency:type_name -> quorate.v1.Consistency
+	21, // 9: quorate.v1.GetNameResponse.header:type_name -> quorate.v1.ResponseHeader
+	5,  // 10: quorate.v1.GetNameResponse.bindings:type_name -> quorate.v1.Binding
+	20, // 11: quorate.v1.GetNameResponse.reserved_for:type_name -> google.protobuf.Duration
+	2,  // 12: quorate.v1.ListNamesRequest.consistency:type_name -> quorate.v1.Consistency
+	21, // 13: quorate.v1.ListNamesResponse.header:type_name -> quorate.v1.ResponseHeader
+	5,  // 14: quorate.v1.ListNamesResponse.bindings:type_name -> quorate.v1.Binding
+	20, // 15: quorate.v1.ListNamesResponse.all_reserved_for:type_name -> google.protobuf.Duration
+	21, // 16: quorate.v1.WatchNamesResponse.header:type_name -> quorate.v1.ResponseHeader
+	16, // 17: quorate.v1.WatchNamesResponse.snapshot:type_name -> quorate.v1.NameSnapshot
+	5,  // 18: quorate.v1.WatchNamesResponse.bound:type_name -> quorate.v1.Binding
+	17, // 19: quorate.v1.WatchNamesResponse.unbound:type_name -> quorate.v1.NameUnbound
+	22, // 20: quorate.v1.WatchNamesResponse.bookmark:type_name -> quorate.v1.Bookmark
+	23, // 21: quorate.v1.NameSnapshot.reason:type_name -> quorate.v1.SnapshotReason
+	5,  // 22: quorate.v1.NameSnapshot.bindings:type_name -> quorate.v1.Binding
+	5,  // 23: quorate.v1.NameUnbound.binding:type_name -> quorate.v1.Binding
+	3,  // 24: quorate.v1.NameUnbound.reason:type_name -> quorate.v1.EndReason
+	21, // 25: quorate.v1.EndReservationResponse.header:type_name -> quorate.v1.ResponseHeader
+	6,  // 26: quorate.v1.NameService.BindName:input_type -> quorate.v1.BindNameRequest
+	8,  // 27: quorate.v1.NameService.UnbindName:input_type -> quorate.v1.UnbindNameRequest
+	10, // 28: quorate.v1.NameService.GetName:input_type -> quorate.v1.GetNameRequest
+	12, // 29: quorate.v1.NameService.ListNames:input_type -> quorate.v1.ListNamesRequest
+	14, // 30: quorate.v1.NameService.WatchNames:input_type -> quorate.v1.WatchNamesRequest
+	18, // 31: quorate.v1.NameService.EndReservation:input_type -> quorate.v1.EndReservationRequest
+	7,  // 32: quorate.v1.NameService.BindName:output_type -> quorate.v1.BindNameResponse
+	9,  // 33: quorate.v1.NameService.UnbindName:output_type -> quorate.v1.UnbindNameResponse
+	11, // 34: quorate.v1.NameService.GetName:output_type -> quorate.v1.GetNameResponse
+	13, // 35: quorate.v1.NameService.ListNames:output_type -> quorate.v1.ListNamesResponse
+	15, // 36: quorate.v1.NameService.WatchNames:output_type -> quorate.v1.WatchNamesResponse
+	19, // 37: quorate.v1.NameService.EndReservation:output_type -> quorate.v1.EndReservationResponse
+	32, // [32:38] is the sub-list for method output_type
+	26, // [26:32] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_name_proto_init() }

@@ -25,6 +25,136 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// How the instances of a promoted role replicate. With a `score` command and one promoted instance, a planned change
+// always waits until the successor has all data.
+type Replication int32
+
+const (
+	// Unknown, so no write is given up: the role waits for the instance that was promoted last, or for a forced
+	// switchover.
+	Replication_REPLICATION_UNSPECIFIED Replication = 0
+	// The promoted instance confirms a write only when one of any `min_ready` instances has it. A failover loses nothing,
+	// and needs no proof unless `fencing` says so.
+	Replication_REPLICATION_SYNCHRONOUS Replication = 1
+	// A failover may lose the last confirmed writes. It follows when the node of the promoted instance is lost, or when
+	// that instance keeps failing.
+	Replication_REPLICATION_ASYNCHRONOUS Replication = 2
+)
+
+// Enum value maps for Replication.
+var (
+	Replication_name = map[int32]string{
+		0: "REPLICATION_UNSPECIFIED",
+		1: "REPLICATION_SYNCHRONOUS",
+		2: "REPLICATION_ASYNCHRONOUS",
+	}
+	Replication_value = map[string]int32{
+		"REPLICATION_UNSPECIFIED":  0,
+		"REPLICATION_SYNCHRONOUS":  1,
+		"REPLICATION_ASYNCHRONOUS": 2,
+	}
+)
+
+func (x Replication) Enum() *Replication {
+	p := new(Replication)
+	*p = x
+	return p
+}
+
+func (x Replication) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Replication) Descriptor() protoreflect.EnumDescriptor {
+	return file_quorate_v1_recovery_proto_enumTypes[0].Descriptor()
+}
+
+func (Replication) Type() protoreflect.EnumType {
+	return &file_quorate_v1_recovery_proto_enumTypes[0]
+}
+
+func (x Replication) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Replication.Descriptor instead.
+func (Replication) EnumDescriptor() ([]byte, []int) {
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{0}
+}
+
+// A harm that a definition may do.
+type Risk int32
+
+const (
+	// Unspecified, or a value that is newer than this schema.
+	Risk_RISK_UNSPECIFIED Risk = 0
+	// A change of roles can lose confirmed writes.
+	Risk_RISK_LOST_WRITES Risk = 1
+	// Several instances can accept writes at once.
+	Risk_RISK_SEVERAL_PRIMARIES Risk = 2
+	// The service, or its storage, can be in use on two nodes or sites at once.
+	Risk_RISK_RUNS_TWICE Risk = 3
+	// The service can run without the storage that it needs.
+	Risk_RISK_MISSING_STORAGE Risk = 4
+	// The fencing tokens of the service can fall.
+	Risk_RISK_FALLING_TOKENS Risk = 5
+	// A loss of quorum makes a watchdog reset the node.
+	Risk_RISK_NODE_RESET Risk = 6
+	// The resource agent ignores a parameter, which may be mistyped.
+	Risk_RISK_UNKNOWN_PARAMETERS Risk = 7
+)
+
+// Enum value maps for Risk.
+var (
+	Risk_name = map[int32]string{
+		0: "RISK_UNSPECIFIED",
+		1: "RISK_LOST_WRITES",
+		2: "RISK_SEVERAL_PRIMARIES",
+		3: "RISK_RUNS_TWICE",
+		4: "RISK_MISSING_STORAGE",
+		5: "RISK_FALLING_TOKENS",
+		6: "RISK_NODE_RESET",
+		7: "RISK_UNKNOWN_PARAMETERS",
+	}
+	Risk_value = map[string]int32{
+		"RISK_UNSPECIFIED":        0,
+		"RISK_LOST_WRITES":        1,
+		"RISK_SEVERAL_PRIMARIES":  2,
+		"RISK_RUNS_TWICE":         3,
+		"RISK_MISSING_STORAGE":    4,
+		"RISK_FALLING_TOKENS":     5,
+		"RISK_NODE_RESET":         6,
+		"RISK_UNKNOWN_PARAMETERS": 7,
+	}
+)
+
+func (x Risk) Enum() *Risk {
+	p := new(Risk)
+	*p = x
+	return p
+}
+
+func (x Risk) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Risk) Descriptor() protoreflect.EnumDescriptor {
+	return file_quorate_v1_recovery_proto_enumTypes[1].Descriptor()
+}
+
+func (Risk) Type() protoreflect.EnumType {
+	return &file_quorate_v1_recovery_proto_enumTypes[1]
+}
+
+func (x Risk) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Risk.Descriptor instead.
+func (Risk) EnumDescriptor() ([]byte, []int) {
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{1}
+}
+
 // Behaviour of a service when its node has lost quorum.
 type WithoutQuorum int32
 
@@ -67,11 +197,11 @@ func (x WithoutQuorum) String() string {
 }
 
 func (WithoutQuorum) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorate_v1_recovery_proto_enumTypes[0].Descriptor()
+	return file_quorate_v1_recovery_proto_enumTypes[2].Descriptor()
 }
 
 func (WithoutQuorum) Type() protoreflect.EnumType {
-	return &file_quorate_v1_recovery_proto_enumTypes[0]
+	return &file_quorate_v1_recovery_proto_enumTypes[2]
 }
 
 func (x WithoutQuorum) Number() protoreflect.EnumNumber {
@@ -80,7 +210,7 @@ func (x WithoutQuorum) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WithoutQuorum.Descriptor instead.
 func (WithoutQuorum) EnumDescriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{0}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{2}
 }
 
 // Failover policy for an instance whose node is lost.
@@ -121,11 +251,11 @@ func (x Failover) String() string {
 }
 
 func (Failover) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorate_v1_recovery_proto_enumTypes[1].Descriptor()
+	return file_quorate_v1_recovery_proto_enumTypes[3].Descriptor()
 }
 
 func (Failover) Type() protoreflect.EnumType {
-	return &file_quorate_v1_recovery_proto_enumTypes[1]
+	return &file_quorate_v1_recovery_proto_enumTypes[3]
 }
 
 func (x Failover) Number() protoreflect.EnumNumber {
@@ -134,16 +264,17 @@ func (x Failover) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Failover.Descriptor instead.
 func (Failover) EnumDescriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{1}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{3}
 }
 
 // The need of a service for proof that the instance on a lost node has ended.
 type Fencing int32
 
 const (
-	// FENCING_REQUIRED for a resource agent for storage in a cluster that has a fence device; otherwise FENCING_NONE.
+	// A proof is needed for what outlives its processes (a resource agent or a systemd unit with a number of instances),
+	// and for a promoted role. With REPLICATION_SYNCHRONOUS, only storage needs one.
 	Fencing_FENCING_UNSPECIFIED Fencing = 0
-	// Another node starts the instance after `grace` and `loss_timeout`.
+	// Another node starts the instance after `grace` and `loss_timeout`, even if it still runs on the lost node.
 	Fencing_FENCING_NONE Fencing = 1
 	// Another node starts it only after a proof. Not allowed with `every_member` or FAILOVER_MANUAL.
 	Fencing_FENCING_REQUIRED Fencing = 2
@@ -174,11 +305,11 @@ func (x Fencing) String() string {
 }
 
 func (Fencing) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorate_v1_recovery_proto_enumTypes[2].Descriptor()
+	return file_quorate_v1_recovery_proto_enumTypes[4].Descriptor()
 }
 
 func (Fencing) Type() protoreflect.EnumType {
-	return &file_quorate_v1_recovery_proto_enumTypes[2]
+	return &file_quorate_v1_recovery_proto_enumTypes[4]
 }
 
 func (x Fencing) Number() protoreflect.EnumNumber {
@@ -187,7 +318,7 @@ func (x Fencing) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Fencing.Descriptor instead.
 func (Fencing) EnumDescriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{2}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{4}
 }
 
 // Behaviour of a service while the members agree on a new view.
@@ -231,11 +362,11 @@ func (x InTransition) String() string {
 }
 
 func (InTransition) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorate_v1_recovery_proto_enumTypes[3].Descriptor()
+	return file_quorate_v1_recovery_proto_enumTypes[5].Descriptor()
 }
 
 func (InTransition) Type() protoreflect.EnumType {
-	return &file_quorate_v1_recovery_proto_enumTypes[3]
+	return &file_quorate_v1_recovery_proto_enumTypes[5]
 }
 
 func (x InTransition) Number() protoreflect.EnumNumber {
@@ -244,7 +375,7 @@ func (x InTransition) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use InTransition.Descriptor instead.
 func (InTransition) EnumDescriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{3}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{5}
 }
 
 // Whether operators want a service to run.
@@ -288,11 +419,11 @@ func (x ServiceIntent) String() string {
 }
 
 func (ServiceIntent) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorate_v1_recovery_proto_enumTypes[4].Descriptor()
+	return file_quorate_v1_recovery_proto_enumTypes[6].Descriptor()
 }
 
 func (ServiceIntent) Type() protoreflect.EnumType {
-	return &file_quorate_v1_recovery_proto_enumTypes[4]
+	return &file_quorate_v1_recovery_proto_enumTypes[6]
 }
 
 func (x ServiceIntent) Number() protoreflect.EnumNumber {
@@ -301,7 +432,7 @@ func (x ServiceIntent) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ServiceIntent.Descriptor instead.
 func (ServiceIntent) EnumDescriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{4}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{6}
 }
 
 // Kind of a change.
@@ -345,11 +476,11 @@ func (x ChangeKind) String() string {
 }
 
 func (ChangeKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorate_v1_recovery_proto_enumTypes[5].Descriptor()
+	return file_quorate_v1_recovery_proto_enumTypes[7].Descriptor()
 }
 
 func (ChangeKind) Type() protoreflect.EnumType {
-	return &file_quorate_v1_recovery_proto_enumTypes[5]
+	return &file_quorate_v1_recovery_proto_enumTypes[7]
 }
 
 func (x ChangeKind) Number() protoreflect.EnumNumber {
@@ -358,7 +489,7 @@ func (x ChangeKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeKind.Descriptor instead.
 func (ChangeKind) EnumDescriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{5}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{7}
 }
 
 // Stage of a recovery. The stages are in order: recovery reaches a stage when all earlier ones are finished on all
@@ -408,11 +539,11 @@ func (x RecoveryStage) String() string {
 }
 
 func (RecoveryStage) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorate_v1_recovery_proto_enumTypes[6].Descriptor()
+	return file_quorate_v1_recovery_proto_enumTypes[8].Descriptor()
 }
 
 func (RecoveryStage) Type() protoreflect.EnumType {
-	return &file_quorate_v1_recovery_proto_enumTypes[6]
+	return &file_quorate_v1_recovery_proto_enumTypes[8]
 }
 
 func (x RecoveryStage) Number() protoreflect.EnumNumber {
@@ -421,7 +552,7 @@ func (x RecoveryStage) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RecoveryStage.Descriptor instead.
 func (RecoveryStage) EnumDescriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{6}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{8}
 }
 
 // State of an instance.
@@ -485,11 +616,11 @@ func (x InstanceState) String() string {
 }
 
 func (InstanceState) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorate_v1_recovery_proto_enumTypes[7].Descriptor()
+	return file_quorate_v1_recovery_proto_enumTypes[9].Descriptor()
 }
 
 func (InstanceState) Type() protoreflect.EnumType {
-	return &file_quorate_v1_recovery_proto_enumTypes[7]
+	return &file_quorate_v1_recovery_proto_enumTypes[9]
 }
 
 func (x InstanceState) Number() protoreflect.EnumNumber {
@@ -498,7 +629,7 @@ func (x InstanceState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use InstanceState.Descriptor instead.
 func (InstanceState) EnumDescriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{7}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{9}
 }
 
 // Stream to which a line was printed.
@@ -542,11 +673,11 @@ func (x OutputStream) String() string {
 }
 
 func (OutputStream) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorate_v1_recovery_proto_enumTypes[8].Descriptor()
+	return file_quorate_v1_recovery_proto_enumTypes[10].Descriptor()
 }
 
 func (OutputStream) Type() protoreflect.EnumType {
-	return &file_quorate_v1_recovery_proto_enumTypes[8]
+	return &file_quorate_v1_recovery_proto_enumTypes[10]
 }
 
 func (x OutputStream) Number() protoreflect.EnumNumber {
@@ -555,7 +686,7 @@ func (x OutputStream) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OutputStream.Descriptor instead.
 func (OutputStream) EnumDescriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{8}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{10}
 }
 
 // Step of recovery that a participant must perform. The participant confirms each phase when the phase is done.
@@ -599,11 +730,11 @@ func (x Phase) String() string {
 }
 
 func (Phase) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorate_v1_recovery_proto_enumTypes[9].Descriptor()
+	return file_quorate_v1_recovery_proto_enumTypes[11].Descriptor()
 }
 
 func (Phase) Type() protoreflect.EnumType {
-	return &file_quorate_v1_recovery_proto_enumTypes[9]
+	return &file_quorate_v1_recovery_proto_enumTypes[11]
 }
 
 func (x Phase) Number() protoreflect.EnumNumber {
@@ -612,7 +743,7 @@ func (x Phase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Phase.Descriptor instead.
 func (Phase) EnumDescriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{9}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{11}
 }
 
 // Policy for a participant that misses its deadline.
@@ -653,11 +784,11 @@ func (x LatePolicy) String() string {
 }
 
 func (LatePolicy) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorate_v1_recovery_proto_enumTypes[10].Descriptor()
+	return file_quorate_v1_recovery_proto_enumTypes[12].Descriptor()
 }
 
 func (LatePolicy) Type() protoreflect.EnumType {
-	return &file_quorate_v1_recovery_proto_enumTypes[10]
+	return &file_quorate_v1_recovery_proto_enumTypes[12]
 }
 
 func (x LatePolicy) Number() protoreflect.EnumNumber {
@@ -666,7 +797,7 @@ func (x LatePolicy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LatePolicy.Descriptor instead.
 func (LatePolicy) EnumDescriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{10}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{12}
 }
 
 // Definition of a service.
@@ -755,8 +886,13 @@ type Service struct {
 	// True to give a resource agent stand-ins for Pacemaker's commands, such as `crm_attribute`. An agent with `promoted`
 	// always has them.
 	PacemakerCommands bool `protobuf:"varint,34,opt,name=pacemaker_commands,json=pacemakerCommands,proto3" json:"pacemaker_commands,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Harms that this definition may do. ApplyServices refuses a definition with a risk that is not listed here.
+	AcceptRisks []Risk `protobuf:"varint,35,rep,packed,name=accept_risks,json=acceptRisks,proto3,enum=quorate.v1.Risk" json:"accept_risks,omitempty"`
+	// Name of the resource as a resource agent sees it in OCF_RESOURCE_INSTANCE, from which it may derive names of files,
+	// containers and disks: at most 128 characters of A-Z, a-z, 0-9, '_', '-' and '.'. Empty means `name`.
+	ResourceName  string `protobuf:"bytes,36,opt,name=resource_name,json=resourceName,proto3" json:"resource_name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Service) Reset() {
@@ -1044,6 +1180,20 @@ func (x *Service) GetPacemakerCommands() bool {
 	return false
 }
 
+func (x *Service) GetAcceptRisks() []Risk {
+	if x != nil {
+		return x.AcceptRisks
+	}
+	return nil
+}
+
+func (x *Service) GetResourceName() string {
+	if x != nil {
+		return x.ResourceName
+	}
+	return ""
+}
+
 type isService_Kind interface {
 	isService_Kind()
 }
@@ -1132,7 +1282,9 @@ type Promotion struct {
 	PreStart []string `protobuf:"bytes,12,rep,name=pre_start,json=preStart,proto3" json:"pre_start,omitempty"`
 	// Time in which an instance must reach a score of the promoted one to stay in sync: three times `interval` to 24 h. If
 	// unset, 20 s or that minimum. Needs `score`.
-	MaxLag        *durationpb.Duration `protobuf:"bytes,13,opt,name=max_lag,json=maxLag,proto3" json:"max_lag,omitempty"`
+	MaxLag *durationpb.Duration `protobuf:"bytes,13,opt,name=max_lag,json=maxLag,proto3" json:"max_lag,omitempty"`
+	// How the instances replicate, which decides what a failover waits for.
+	Replication   Replication `protobuf:"varint,14,opt,name=replication,proto3,enum=quorate.v1.Replication" json:"replication,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1256,6 +1408,13 @@ func (x *Promotion) GetMaxLag() *durationpb.Duration {
 		return x.MaxLag
 	}
 	return nil
+}
+
+func (x *Promotion) GetReplication() Replication {
+	if x != nil {
+		return x.Replication
+	}
+	return Replication_REPLICATION_UNSPECIFIED
 }
 
 // A program to run.
@@ -2432,6 +2591,8 @@ type ApplyServicesResponse struct {
 	Restarts []*Shift `protobuf:"bytes,6,rep,name=restarts,proto3" json:"restarts,omitempty"`
 	// Failover times that are new or change. Services that wait for a proof or an operator have none.
 	FailoverTimes []*FailoverTime `protobuf:"bytes,7,rep,name=failover_times,json=failoverTimes,proto3" json:"failover_times,omitempty"`
+	// What a failover will wait for, for each service whose wait has no time limit and is new.
+	FailoverWaits []*FailoverWait `protobuf:"bytes,8,rep,name=failover_waits,json=failoverWaits,proto3" json:"failover_waits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2515,6 +2676,13 @@ func (x *ApplyServicesResponse) GetFailoverTimes() []*FailoverTime {
 	return nil
 }
 
+func (x *ApplyServicesResponse) GetFailoverWaits() []*FailoverWait {
+	if x != nil {
+		return x.FailoverWaits
+	}
+	return nil
+}
+
 // The time for which a service waits after the loss of its node.
 type FailoverTime struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2570,6 +2738,61 @@ func (x *FailoverTime) GetTime() *durationpb.Duration {
 	return nil
 }
 
+// What the failover of a service waits for, beyond time.
+type FailoverWait struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the service or role.
+	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// Human-readable description of the wait, and of what shortens it.
+	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FailoverWait) Reset() {
+	*x = FailoverWait{}
+	mi := &file_quorate_v1_recovery_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FailoverWait) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FailoverWait) ProtoMessage() {}
+
+func (x *FailoverWait) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_recovery_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FailoverWait.ProtoReflect.Descriptor instead.
+func (*FailoverWait) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *FailoverWait) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *FailoverWait) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // A change of a service's definition.
 type ServiceChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2587,7 +2810,7 @@ type ServiceChange struct {
 
 func (x *ServiceChange) Reset() {
 	*x = ServiceChange{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[20]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2599,7 +2822,7 @@ func (x *ServiceChange) String() string {
 func (*ServiceChange) ProtoMessage() {}
 
 func (x *ServiceChange) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[20]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2612,7 +2835,7 @@ func (x *ServiceChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceChange.ProtoReflect.Descriptor instead.
 func (*ServiceChange) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{20}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ServiceChange) GetName() string {
@@ -2662,7 +2885,7 @@ type Shift struct {
 
 func (x *Shift) Reset() {
 	*x = Shift{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[21]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2674,7 +2897,7 @@ func (x *Shift) String() string {
 func (*Shift) ProtoMessage() {}
 
 func (x *Shift) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[21]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2687,7 +2910,7 @@ func (x *Shift) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shift.ProtoReflect.Descriptor instead.
 func (*Shift) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{21}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Shift) GetService() string {
@@ -2739,7 +2962,7 @@ type ListServicesRequest struct {
 
 func (x *ListServicesRequest) Reset() {
 	*x = ListServicesRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[22]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2751,7 +2974,7 @@ func (x *ListServicesRequest) String() string {
 func (*ListServicesRequest) ProtoMessage() {}
 
 func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[22]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2764,7 +2987,7 @@ func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesRequest.ProtoReflect.Descriptor instead.
 func (*ListServicesRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{22}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListServicesRequest) GetPageSize() uint32 {
@@ -2802,7 +3025,7 @@ type ListServicesResponse struct {
 
 func (x *ListServicesResponse) Reset() {
 	*x = ListServicesResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[23]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2814,7 +3037,7 @@ func (x *ListServicesResponse) String() string {
 func (*ListServicesResponse) ProtoMessage() {}
 
 func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[23]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2827,7 +3050,7 @@ func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesResponse.ProtoReflect.Descriptor instead.
 func (*ListServicesResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{23}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListServicesResponse) GetHeader() *ResponseHeader {
@@ -2885,7 +3108,7 @@ type DrainedNode struct {
 
 func (x *DrainedNode) Reset() {
 	*x = DrainedNode{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[24]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2897,7 +3120,7 @@ func (x *DrainedNode) String() string {
 func (*DrainedNode) ProtoMessage() {}
 
 func (x *DrainedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[24]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2910,7 +3133,7 @@ func (x *DrainedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainedNode.ProtoReflect.Descriptor instead.
 func (*DrainedNode) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{24}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *DrainedNode) GetNodeName() string {
@@ -2955,7 +3178,7 @@ type ControlServiceRequest struct {
 
 func (x *ControlServiceRequest) Reset() {
 	*x = ControlServiceRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[25]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2967,7 +3190,7 @@ func (x *ControlServiceRequest) String() string {
 func (*ControlServiceRequest) ProtoMessage() {}
 
 func (x *ControlServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[25]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2980,7 +3203,7 @@ func (x *ControlServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlServiceRequest.ProtoReflect.Descriptor instead.
 func (*ControlServiceRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{25}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ControlServiceRequest) GetAction() isControlServiceRequest_Action {
@@ -3236,7 +3459,7 @@ type Maintenance struct {
 
 func (x *Maintenance) Reset() {
 	*x = Maintenance{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[26]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3248,7 +3471,7 @@ func (x *Maintenance) String() string {
 func (*Maintenance) ProtoMessage() {}
 
 func (x *Maintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[26]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3261,7 +3484,7 @@ func (x *Maintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Maintenance.ProtoReflect.Descriptor instead.
 func (*Maintenance) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{26}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Maintenance) GetNodeName() string {
@@ -3300,7 +3523,7 @@ type MoveService struct {
 
 func (x *MoveService) Reset() {
 	*x = MoveService{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[27]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3312,7 +3535,7 @@ func (x *MoveService) String() string {
 func (*MoveService) ProtoMessage() {}
 
 func (x *MoveService) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[27]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3325,7 +3548,7 @@ func (x *MoveService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveService.ProtoReflect.Descriptor instead.
 func (*MoveService) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{27}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *MoveService) GetService() string {
@@ -3364,7 +3587,7 @@ type RestartInstance struct {
 
 func (x *RestartInstance) Reset() {
 	*x = RestartInstance{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[28]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3376,7 +3599,7 @@ func (x *RestartInstance) String() string {
 func (*RestartInstance) ProtoMessage() {}
 
 func (x *RestartInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[28]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3389,7 +3612,7 @@ func (x *RestartInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartInstance.ProtoReflect.Descriptor instead.
 func (*RestartInstance) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{28}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RestartInstance) GetService() string {
@@ -3429,7 +3652,7 @@ type RollBackService struct {
 
 func (x *RollBackService) Reset() {
 	*x = RollBackService{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[29]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3441,7 +3664,7 @@ func (x *RollBackService) String() string {
 func (*RollBackService) ProtoMessage() {}
 
 func (x *RollBackService) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[29]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3454,7 +3677,7 @@ func (x *RollBackService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackService.ProtoReflect.Descriptor instead.
 func (*RollBackService) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{29}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RollBackService) GetService() string {
@@ -3487,7 +3710,7 @@ type ShutDownCluster struct {
 
 func (x *ShutDownCluster) Reset() {
 	*x = ShutDownCluster{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[30]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3499,7 +3722,7 @@ func (x *ShutDownCluster) String() string {
 func (*ShutDownCluster) ProtoMessage() {}
 
 func (x *ShutDownCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[30]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3512,7 +3735,7 @@ func (x *ShutDownCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutDownCluster.ProtoReflect.Descriptor instead.
 func (*ShutDownCluster) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{30}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{31}
 }
 
 // Disables a service.
@@ -3528,7 +3751,7 @@ type DisableService struct {
 
 func (x *DisableService) Reset() {
 	*x = DisableService{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[31]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3540,7 +3763,7 @@ func (x *DisableService) String() string {
 func (*DisableService) ProtoMessage() {}
 
 func (x *DisableService) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[31]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3553,7 +3776,7 @@ func (x *DisableService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableService.ProtoReflect.Descriptor instead.
 func (*DisableService) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{31}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *DisableService) GetService() string {
@@ -3583,7 +3806,7 @@ type DrainNode struct {
 
 func (x *DrainNode) Reset() {
 	*x = DrainNode{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[32]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3595,7 +3818,7 @@ func (x *DrainNode) String() string {
 func (*DrainNode) ProtoMessage() {}
 
 func (x *DrainNode) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[32]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3608,7 +3831,7 @@ func (x *DrainNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainNode.ProtoReflect.Descriptor instead.
 func (*DrainNode) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{32}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *DrainNode) GetNodeName() string {
@@ -3638,7 +3861,7 @@ type ControlServiceResponse struct {
 
 func (x *ControlServiceResponse) Reset() {
 	*x = ControlServiceResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[33]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3650,7 +3873,7 @@ func (x *ControlServiceResponse) String() string {
 func (*ControlServiceResponse) ProtoMessage() {}
 
 func (x *ControlServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[33]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3663,7 +3886,7 @@ func (x *ControlServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlServiceResponse.ProtoReflect.Descriptor instead.
 func (*ControlServiceResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{33}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ControlServiceResponse) GetHeader() *ResponseHeader {
@@ -3727,7 +3950,7 @@ type Recovery struct {
 
 func (x *Recovery) Reset() {
 	*x = Recovery{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[34]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3739,7 +3962,7 @@ func (x *Recovery) String() string {
 func (*Recovery) ProtoMessage() {}
 
 func (x *Recovery) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[34]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3752,7 +3975,7 @@ func (x *Recovery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recovery.ProtoReflect.Descriptor instead.
 func (*Recovery) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{34}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Recovery) GetEpoch() uint64 {
@@ -3910,7 +4133,7 @@ type Replica struct {
 
 func (x *Replica) Reset() {
 	*x = Replica{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[35]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3922,7 +4145,7 @@ func (x *Replica) String() string {
 func (*Replica) ProtoMessage() {}
 
 func (x *Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[35]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3935,7 +4158,7 @@ func (x *Replica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replica.ProtoReflect.Descriptor instead.
 func (*Replica) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{35}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Replica) GetService() string {
@@ -3995,7 +4218,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[36]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4007,7 +4230,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[36]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4020,7 +4243,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{36}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Rollout) GetService() string {
@@ -4061,7 +4284,7 @@ type RecoveryNode struct {
 
 func (x *RecoveryNode) Reset() {
 	*x = RecoveryNode{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[37]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4073,7 +4296,7 @@ func (x *RecoveryNode) String() string {
 func (*RecoveryNode) ProtoMessage() {}
 
 func (x *RecoveryNode) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[37]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4086,7 +4309,7 @@ func (x *RecoveryNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryNode.ProtoReflect.Descriptor instead.
 func (*RecoveryNode) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{37}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RecoveryNode) GetNodeName() string {
@@ -4136,7 +4359,7 @@ type ParticipantStatus struct {
 
 func (x *ParticipantStatus) Reset() {
 	*x = ParticipantStatus{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[38]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4148,7 +4371,7 @@ func (x *ParticipantStatus) String() string {
 func (*ParticipantStatus) ProtoMessage() {}
 
 func (x *ParticipantStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[38]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4161,7 +4384,7 @@ func (x *ParticipantStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParticipantStatus.ProtoReflect.Descriptor instead.
 func (*ParticipantStatus) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{38}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ParticipantStatus) GetName() string {
@@ -4232,7 +4455,7 @@ type ServiceInstance struct {
 
 func (x *ServiceInstance) Reset() {
 	*x = ServiceInstance{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[39]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4244,7 +4467,7 @@ func (x *ServiceInstance) String() string {
 func (*ServiceInstance) ProtoMessage() {}
 
 func (x *ServiceInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[39]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4257,7 +4480,7 @@ func (x *ServiceInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceInstance.ProtoReflect.Descriptor instead.
 func (*ServiceInstance) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{39}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ServiceInstance) GetService() string {
@@ -4352,7 +4575,7 @@ type UnplacedInstance struct {
 
 func (x *UnplacedInstance) Reset() {
 	*x = UnplacedInstance{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[40]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4364,7 +4587,7 @@ func (x *UnplacedInstance) String() string {
 func (*UnplacedInstance) ProtoMessage() {}
 
 func (x *UnplacedInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[40]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4377,7 +4600,7 @@ func (x *UnplacedInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnplacedInstance.ProtoReflect.Descriptor instead.
 func (*UnplacedInstance) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{40}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *UnplacedInstance) GetService() string {
@@ -4414,7 +4637,7 @@ type PlacementObstacle struct {
 
 func (x *PlacementObstacle) Reset() {
 	*x = PlacementObstacle{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[41]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4426,7 +4649,7 @@ func (x *PlacementObstacle) String() string {
 func (*PlacementObstacle) ProtoMessage() {}
 
 func (x *PlacementObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[41]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4439,7 +4662,7 @@ func (x *PlacementObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementObstacle.ProtoReflect.Descriptor instead.
 func (*PlacementObstacle) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{41}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PlacementObstacle) GetNodeName() string {
@@ -4469,7 +4692,7 @@ type BlockedService struct {
 
 func (x *BlockedService) Reset() {
 	*x = BlockedService{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[42]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4481,7 +4704,7 @@ func (x *BlockedService) String() string {
 func (*BlockedService) ProtoMessage() {}
 
 func (x *BlockedService) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[42]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4494,7 +4717,7 @@ func (x *BlockedService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockedService.ProtoReflect.Descriptor instead.
 func (*BlockedService) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{42}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *BlockedService) GetService() string {
@@ -4526,7 +4749,7 @@ type RecoveryWait struct {
 
 func (x *RecoveryWait) Reset() {
 	*x = RecoveryWait{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[43]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4538,7 +4761,7 @@ func (x *RecoveryWait) String() string {
 func (*RecoveryWait) ProtoMessage() {}
 
 func (x *RecoveryWait) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[43]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4551,7 +4774,7 @@ func (x *RecoveryWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryWait.ProtoReflect.Descriptor instead.
 func (*RecoveryWait) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{43}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RecoveryWait) GetNodeName() string {
@@ -4584,7 +4807,7 @@ type GetRecoveryRequest struct {
 
 func (x *GetRecoveryRequest) Reset() {
 	*x = GetRecoveryRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[44]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4596,7 +4819,7 @@ func (x *GetRecoveryRequest) String() string {
 func (*GetRecoveryRequest) ProtoMessage() {}
 
 func (x *GetRecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[44]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4609,7 +4832,7 @@ func (x *GetRecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecoveryRequest.ProtoReflect.Descriptor instead.
 func (*GetRecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{44}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{45}
 }
 
 // Response message for GetRecovery.
@@ -4625,7 +4848,7 @@ type GetRecoveryResponse struct {
 
 func (x *GetRecoveryResponse) Reset() {
 	*x = GetRecoveryResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[45]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4637,7 +4860,7 @@ func (x *GetRecoveryResponse) String() string {
 func (*GetRecoveryResponse) ProtoMessage() {}
 
 func (x *GetRecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[45]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4650,7 +4873,7 @@ func (x *GetRecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecoveryResponse.ProtoReflect.Descriptor instead.
 func (*GetRecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{45}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *GetRecoveryResponse) GetHeader() *ResponseHeader {
@@ -4679,7 +4902,7 @@ type WatchRecoveryRequest struct {
 
 func (x *WatchRecoveryRequest) Reset() {
 	*x = WatchRecoveryRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[46]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4691,7 +4914,7 @@ func (x *WatchRecoveryRequest) String() string {
 func (*WatchRecoveryRequest) ProtoMessage() {}
 
 func (x *WatchRecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[46]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4704,7 +4927,7 @@ func (x *WatchRecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRecoveryRequest.ProtoReflect.Descriptor instead.
 func (*WatchRecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{46}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *WatchRecoveryRequest) GetRequireQuorum() bool {
@@ -4733,7 +4956,7 @@ type WatchRecoveryResponse struct {
 
 func (x *WatchRecoveryResponse) Reset() {
 	*x = WatchRecoveryResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[47]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4745,7 +4968,7 @@ func (x *WatchRecoveryResponse) String() string {
 func (*WatchRecoveryResponse) ProtoMessage() {}
 
 func (x *WatchRecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[47]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4758,7 +4981,7 @@ func (x *WatchRecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRecoveryResponse.ProtoReflect.Descriptor instead.
 func (*WatchRecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{47}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *WatchRecoveryResponse) GetHeader() *ResponseHeader {
@@ -4836,7 +5059,7 @@ type NoRecovery struct {
 
 func (x *NoRecovery) Reset() {
 	*x = NoRecovery{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[48]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4848,7 +5071,7 @@ func (x *NoRecovery) String() string {
 func (*NoRecovery) ProtoMessage() {}
 
 func (x *NoRecovery) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[48]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4861,7 +5084,7 @@ func (x *NoRecovery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoRecovery.ProtoReflect.Descriptor instead.
 func (*NoRecovery) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{48}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{49}
 }
 
 // Request message for ExplainRecovery.
@@ -4877,7 +5100,7 @@ type ExplainRecoveryRequest struct {
 
 func (x *ExplainRecoveryRequest) Reset() {
 	*x = ExplainRecoveryRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[49]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4889,7 +5112,7 @@ func (x *ExplainRecoveryRequest) String() string {
 func (*ExplainRecoveryRequest) ProtoMessage() {}
 
 func (x *ExplainRecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[49]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4902,7 +5125,7 @@ func (x *ExplainRecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRecoveryRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{49}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ExplainRecoveryRequest) GetFailedNodes() []string {
@@ -4934,7 +5157,7 @@ type ExplainRecoveryResponse struct {
 
 func (x *ExplainRecoveryResponse) Reset() {
 	*x = ExplainRecoveryResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[50]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4946,7 +5169,7 @@ func (x *ExplainRecoveryResponse) String() string {
 func (*ExplainRecoveryResponse) ProtoMessage() {}
 
 func (x *ExplainRecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[50]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4959,7 +5182,7 @@ func (x *ExplainRecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRecoveryResponse.ProtoReflect.Descriptor instead.
 func (*ExplainRecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{50}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ExplainRecoveryResponse) GetHeader() *ResponseHeader {
@@ -5005,7 +5228,7 @@ type ReadServiceOutputRequest struct {
 
 func (x *ReadServiceOutputRequest) Reset() {
 	*x = ReadServiceOutputRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[51]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5017,7 +5240,7 @@ func (x *ReadServiceOutputRequest) String() string {
 func (*ReadServiceOutputRequest) ProtoMessage() {}
 
 func (x *ReadServiceOutputRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[51]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5030,7 +5253,7 @@ func (x *ReadServiceOutputRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadServiceOutputRequest.ProtoReflect.Descriptor instead.
 func (*ReadServiceOutputRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{51}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ReadServiceOutputRequest) GetService() string {
@@ -5093,7 +5316,7 @@ type ReadServiceOutputResponse struct {
 
 func (x *ReadServiceOutputResponse) Reset() {
 	*x = ReadServiceOutputResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[52]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5105,7 +5328,7 @@ func (x *ReadServiceOutputResponse) String() string {
 func (*ReadServiceOutputResponse) ProtoMessage() {}
 
 func (x *ReadServiceOutputResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[52]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5118,7 +5341,7 @@ func (x *ReadServiceOutputResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadServiceOutputResponse.ProtoReflect.Descriptor instead.
 func (*ReadServiceOutputResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{52}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ReadServiceOutputResponse) GetHeader() *ResponseHeader {
@@ -5168,7 +5391,7 @@ type OutputLine struct {
 
 func (x *OutputLine) Reset() {
 	*x = OutputLine{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[53]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5180,7 +5403,7 @@ func (x *OutputLine) String() string {
 func (*OutputLine) ProtoMessage() {}
 
 func (x *OutputLine) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[53]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5193,7 +5416,7 @@ func (x *OutputLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutputLine.ProtoReflect.Descriptor instead.
 func (*OutputLine) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{53}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *OutputLine) GetTime() *timestamppb.Timestamp {
@@ -5242,7 +5465,7 @@ type ListServiceAgentsRequest struct {
 
 func (x *ListServiceAgentsRequest) Reset() {
 	*x = ListServiceAgentsRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[54]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5254,7 +5477,7 @@ func (x *ListServiceAgentsRequest) String() string {
 func (*ListServiceAgentsRequest) ProtoMessage() {}
 
 func (x *ListServiceAgentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[54]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5267,7 +5490,7 @@ func (x *ListServiceAgentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceAgentsRequest.ProtoReflect.Descriptor instead.
 func (*ListServiceAgentsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{54}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ListServiceAgentsRequest) GetAgent() string {
@@ -5290,7 +5513,7 @@ type ListServiceAgentsResponse struct {
 
 func (x *ListServiceAgentsResponse) Reset() {
 	*x = ListServiceAgentsResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[55]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5302,7 +5525,7 @@ func (x *ListServiceAgentsResponse) String() string {
 func (*ListServiceAgentsResponse) ProtoMessage() {}
 
 func (x *ListServiceAgentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[55]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5315,7 +5538,7 @@ func (x *ListServiceAgentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceAgentsResponse.ProtoReflect.Descriptor instead.
 func (*ListServiceAgentsResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{55}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ListServiceAgentsResponse) GetHeader() *ResponseHeader {
@@ -5351,7 +5574,7 @@ type ServiceAgent struct {
 
 func (x *ServiceAgent) Reset() {
 	*x = ServiceAgent{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[56]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5363,7 +5586,7 @@ func (x *ServiceAgent) String() string {
 func (*ServiceAgent) ProtoMessage() {}
 
 func (x *ServiceAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[56]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5376,7 +5599,7 @@ func (x *ServiceAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceAgent.ProtoReflect.Descriptor instead.
 func (*ServiceAgent) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{56}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ServiceAgent) GetName() string {
@@ -5435,7 +5658,7 @@ type AgentParameter struct {
 
 func (x *AgentParameter) Reset() {
 	*x = AgentParameter{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[57]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5447,7 +5670,7 @@ func (x *AgentParameter) String() string {
 func (*AgentParameter) ProtoMessage() {}
 
 func (x *AgentParameter) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[57]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5460,7 +5683,7 @@ func (x *AgentParameter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentParameter.ProtoReflect.Descriptor instead.
 func (*AgentParameter) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{57}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *AgentParameter) GetName() string {
@@ -5520,7 +5743,7 @@ type AgentAction struct {
 
 func (x *AgentAction) Reset() {
 	*x = AgentAction{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[58]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5532,7 +5755,7 @@ func (x *AgentAction) String() string {
 func (*AgentAction) ProtoMessage() {}
 
 func (x *AgentAction) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[58]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5545,7 +5768,7 @@ func (x *AgentAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentAction.ProtoReflect.Descriptor instead.
 func (*AgentAction) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{58}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *AgentAction) GetName() string {
@@ -5585,7 +5808,7 @@ type ParticipateRequest struct {
 
 func (x *ParticipateRequest) Reset() {
 	*x = ParticipateRequest{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[59]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5597,7 +5820,7 @@ func (x *ParticipateRequest) String() string {
 func (*ParticipateRequest) ProtoMessage() {}
 
 func (x *ParticipateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[59]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5610,7 +5833,7 @@ func (x *ParticipateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParticipateRequest.ProtoReflect.Descriptor instead.
 func (*ParticipateRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{59}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ParticipateRequest) GetMessage() isParticipateRequest_Message {
@@ -5676,7 +5899,7 @@ type Participant struct {
 
 func (x *Participant) Reset() {
 	*x = Participant{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[60]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5688,7 +5911,7 @@ func (x *Participant) String() string {
 func (*Participant) ProtoMessage() {}
 
 func (x *Participant) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[60]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5701,7 +5924,7 @@ func (x *Participant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Participant.ProtoReflect.Descriptor instead.
 func (*Participant) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{60}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Participant) GetName() string {
@@ -5752,7 +5975,7 @@ type PhaseDone struct {
 
 func (x *PhaseDone) Reset() {
 	*x = PhaseDone{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[61]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5764,7 +5987,7 @@ func (x *PhaseDone) String() string {
 func (*PhaseDone) ProtoMessage() {}
 
 func (x *PhaseDone) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[61]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5777,7 +6000,7 @@ func (x *PhaseDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PhaseDone.ProtoReflect.Descriptor instead.
 func (*PhaseDone) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{61}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *PhaseDone) GetEpoch() uint64 {
@@ -5813,7 +6036,7 @@ type ParticipateResponse struct {
 
 func (x *ParticipateResponse) Reset() {
 	*x = ParticipateResponse{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[62]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5825,7 +6048,7 @@ func (x *ParticipateResponse) String() string {
 func (*ParticipateResponse) ProtoMessage() {}
 
 func (x *ParticipateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[62]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5838,7 +6061,7 @@ func (x *ParticipateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParticipateResponse.ProtoReflect.Descriptor instead.
 func (*ParticipateResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{62}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ParticipateResponse) GetHeader() *ResponseHeader {
@@ -5921,7 +6144,7 @@ type PhaseOrder struct {
 
 func (x *PhaseOrder) Reset() {
 	*x = PhaseOrder{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[63]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5933,7 +6156,7 @@ func (x *PhaseOrder) String() string {
 func (*PhaseOrder) ProtoMessage() {}
 
 func (x *PhaseOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[63]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5946,7 +6169,7 @@ func (x *PhaseOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PhaseOrder.ProtoReflect.Descriptor instead.
 func (*PhaseOrder) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{63}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *PhaseOrder) GetEpoch() uint64 {
@@ -5974,7 +6197,7 @@ type Isolated struct {
 
 func (x *Isolated) Reset() {
 	*x = Isolated{}
-	mi := &file_quorate_v1_recovery_proto_msgTypes[64]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5986,7 +6209,7 @@ func (x *Isolated) String() string {
 func (*Isolated) ProtoMessage() {}
 
 func (x *Isolated) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_recovery_proto_msgTypes[64]
+	mi := &file_quorate_v1_recovery_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5999,7 +6222,7 @@ func (x *Isolated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Isolated.ProtoReflect.Descriptor instead.
 func (*Isolated) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{64}
+	return file_quorate_v1_recovery_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Isolated) GetPhase() Phase {
@@ -6014,7 +6237,7 @@ var File_quorate_v1_recovery_proto protoreflect.FileDescriptor
 const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\n" +
 	"\x19quorate/v1/recovery.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x18quorate/v1/fencing.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\x8f\r\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x18quorate/v1/fencing.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\xe9\r\n" +
 	"\aService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12/\n" +
@@ -6052,12 +6275,14 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\x15fence_on_stop_failure\x18\x1f \x01(\bR\x12fenceOnStopFailure\x12\x19\n" +
 	"\x05probe\x18  \x01(\bH\x01R\x05probe\x88\x01\x01\x121\n" +
 	"\bpromoted\x18! \x01(\v2\x15.quorate.v1.PromotionR\bpromoted\x12-\n" +
-	"\x12pacemaker_commands\x18\" \x01(\bR\x11pacemakerCommands\x1a:\n" +
+	"\x12pacemaker_commands\x18\" \x01(\bR\x11pacemakerCommands\x123\n" +
+	"\faccept_risks\x18# \x03(\x0e2\x10.quorate.v1.RiskR\vacceptRisks\x12#\n" +
+	"\rresource_name\x18$ \x01(\tR\fresourceName\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x06\n" +
 	"\x04kindB\b\n" +
-	"\x06_probe\"\xeb\x03\n" +
+	"\x06_probe\"\xa6\x04\n" +
 	"\tPromotion\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05count\x12\x1c\n" +
 	"\tpreferred\x18\x02 \x03(\tR\tpreferred\x12\x1b\n" +
@@ -6073,7 +6298,8 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"isPromoted\x125\n" +
 	"\binterval\x18\v \x01(\v2\x19.google.protobuf.DurationR\binterval\x12\x1b\n" +
 	"\tpre_start\x18\f \x03(\tR\bpreStart\x122\n" +
-	"\amax_lag\x18\r \x01(\v2\x19.google.protobuf.DurationR\x06maxLag\"\xed\x01\n" +
+	"\amax_lag\x18\r \x01(\v2\x19.google.protobuf.DurationR\x06maxLag\x129\n" +
+	"\vreplication\x18\x0e \x01(\x0e2\x17.quorate.v1.ReplicationR\vreplication\"\xed\x01\n" +
 	"\aProgram\x12\x18\n" +
 	"\acommand\x18\x01 \x03(\tR\acommand\x12F\n" +
 	"\venvironment\x18\x02 \x03(\v2$.quorate.v1.Program.EnvironmentEntryR\venvironment\x12\x12\n" +
@@ -6153,7 +6379,7 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\bservices\x18\x01 \x03(\v2\x13.quorate.v1.ServiceR\bservices\x12\x14\n" +
 	"\x05prune\x18\x02 \x01(\bR\x05prune\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12+\n" +
-	"\x11expected_revision\x18\x04 \x01(\x04R\x10expectedRevision\"\xd3\x02\n" +
+	"\x11expected_revision\x18\x04 \x01(\x04R\x10expectedRevision\"\x94\x03\n" +
 	"\x15ApplyServicesResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x123\n" +
@@ -6161,10 +6387,14 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\x06shifts\x18\x04 \x03(\v2\x11.quorate.v1.ShiftR\x06shifts\x12\x1a\n" +
 	"\bwarnings\x18\x05 \x03(\tR\bwarnings\x12-\n" +
 	"\brestarts\x18\x06 \x03(\v2\x11.quorate.v1.ShiftR\brestarts\x12?\n" +
-	"\x0efailover_times\x18\a \x03(\v2\x18.quorate.v1.FailoverTimeR\rfailoverTimes\"W\n" +
+	"\x0efailover_times\x18\a \x03(\v2\x18.quorate.v1.FailoverTimeR\rfailoverTimes\x12?\n" +
+	"\x0efailover_waits\x18\b \x03(\v2\x18.quorate.v1.FailoverWaitR\rfailoverWaits\"W\n" +
 	"\fFailoverTime\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12-\n" +
-	"\x04time\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x04time\"\x80\x01\n" +
+	"\x04time\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x04time\"@\n" +
+	"\fFailoverWait\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x80\x01\n" +
 	"\rServiceChange\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12*\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x16.quorate.v1.ChangeKindR\x04kind\x12\x16\n" +
@@ -6397,7 +6627,20 @@ const file_quorate_v1_recovery_proto_rawDesc = "" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12'\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x11.quorate.v1.PhaseR\x05phase\"3\n" +
 	"\bIsolated\x12'\n" +
-	"\x05phase\x18\x01 \x01(\x0e2\x11.quorate.v1.PhaseR\x05phase*\x80\x01\n" +
+	"\x05phase\x18\x01 \x01(\x0e2\x11.quorate.v1.PhaseR\x05phase*e\n" +
+	"\vReplication\x12\x1b\n" +
+	"\x17REPLICATION_UNSPECIFIED\x10\x00\x12\x1b\n" +
+	"\x17REPLICATION_SYNCHRONOUS\x10\x01\x12\x1c\n" +
+	"\x18REPLICATION_ASYNCHRONOUS\x10\x02*\xc8\x01\n" +
+	"\x04Risk\x12\x14\n" +
+	"\x10RISK_UNSPECIFIED\x10\x00\x12\x14\n" +
+	"\x10RISK_LOST_WRITES\x10\x01\x12\x1a\n" +
+	"\x16RISK_SEVERAL_PRIMARIES\x10\x02\x12\x13\n" +
+	"\x0fRISK_RUNS_TWICE\x10\x03\x12\x18\n" +
+	"\x14RISK_MISSING_STORAGE\x10\x04\x12\x17\n" +
+	"\x13RISK_FALLING_TOKENS\x10\x05\x12\x13\n" +
+	"\x0fRISK_NODE_RESET\x10\x06\x12\x1b\n" +
+	"\x17RISK_UNKNOWN_PARAMETERS\x10\a*\x80\x01\n" +
 	"\rWithoutQuorum\x12\x1e\n" +
 	"\x1aWITHOUT_QUORUM_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13WITHOUT_QUORUM_STOP\x10\x01\x12\x19\n" +
@@ -6484,232 +6727,238 @@ func file_quorate_v1_recovery_proto_rawDescGZIP() []byte {
 	return file_quorate_v1_recovery_proto_rawDescData
 }
 
-var file_quorate_v1_recovery_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_quorate_v1_recovery_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
+var file_quorate_v1_recovery_proto_enumTypes = make([]protoimpl.EnumInfo, 13)
+var file_quorate_v1_recovery_proto_msgTypes = make([]protoimpl.MessageInfo, 70)
 var file_quorate_v1_recovery_proto_goTypes = []any{
-	(WithoutQuorum)(0),                // 0: quorate.v1.WithoutQuorum
-	(Failover)(0),                     // 1: quorate.v1.Failover
-	(Fencing)(0),                      // 2: quorate.v1.Fencing
-	(InTransition)(0),                 // 3: quorate.v1.InTransition
-	(ServiceIntent)(0),                // 4: quorate.v1.ServiceIntent
-	(ChangeKind)(0),                   // 5: quorate.v1.ChangeKind
-	(RecoveryStage)(0),                // 6: quorate.v1.RecoveryStage
-	(InstanceState)(0),                // 7: quorate.v1.InstanceState
-	(OutputStream)(0),                 // 8: quorate.v1.OutputStream
-	(Phase)(0),                        // 9: quorate.v1.Phase
-	(LatePolicy)(0),                   // 10: quorate.v1.LatePolicy
-	(*Service)(nil),                   // 11: quorate.v1.Service
-	(*Promotion)(nil),                 // 12: quorate.v1.Promotion
-	(*Program)(nil),                   // 13: quorate.v1.Program
-	(*SystemdUnit)(nil),               // 14: quorate.v1.SystemdUnit
-	(*OcfAgent)(nil),                  // 15: quorate.v1.OcfAgent
-	(*ServiceGroup)(nil),              // 16: quorate.v1.ServiceGroup
-	(*Placement)(nil),                 // 17: quorate.v1.Placement
-	(*EveryMember)(nil),               // 18: quorate.v1.EveryMember
-	(*Readiness)(nil),                 // 19: quorate.v1.Readiness
-	(*NotifyReadiness)(nil),           // 20: quorate.v1.NotifyReadiness
-	(*Check)(nil),                     // 21: quorate.v1.Check
-	(*GrpcCheck)(nil),                 // 22: quorate.v1.GrpcCheck
-	(*CommandCheck)(nil),              // 23: quorate.v1.CommandCheck
-	(*HealthCheck)(nil),               // 24: quorate.v1.HealthCheck
-	(*RestartPolicy)(nil),             // 25: quorate.v1.RestartPolicy
-	(*LogLimits)(nil),                 // 26: quorate.v1.LogLimits
-	(*DefinedService)(nil),            // 27: quorate.v1.DefinedService
-	(*ApplyServicesRequest)(nil),      // 28: quorate.v1.ApplyServicesRequest
-	(*ApplyServicesResponse)(nil),     // 29: quorate.v1.ApplyServicesResponse
-	(*FailoverTime)(nil),              // 30: quorate.v1.FailoverTime
-	(*ServiceChange)(nil),             // 31: quorate.v1.ServiceChange
-	(*Shift)(nil),                     // 32: quorate.v1.Shift
-	(*ListServicesRequest)(nil),       // 33: quorate.v1.ListServicesRequest
-	(*ListServicesResponse)(nil),      // 34: quorate.v1.ListServicesResponse
-	(*DrainedNode)(nil),               // 35: quorate.v1.DrainedNode
-	(*ControlServiceRequest)(nil),     // 36: quorate.v1.ControlServiceRequest
-	(*Maintenance)(nil),               // 37: quorate.v1.Maintenance
-	(*MoveService)(nil),               // 38: quorate.v1.MoveService
-	(*RestartInstance)(nil),           // 39: quorate.v1.RestartInstance
-	(*RollBackService)(nil),           // 40: quorate.v1.RollBackService
-	(*ShutDownCluster)(nil),           // 41: quorate.v1.ShutDownCluster
-	(*DisableService)(nil),            // 42: quorate.v1.DisableService
-	(*DrainNode)(nil),                 // 43: quorate.v1.DrainNode
-	(*ControlServiceResponse)(nil),    // 44: quorate.v1.ControlServiceResponse
-	(*Recovery)(nil),                  // 45: quorate.v1.Recovery
-	(*Replica)(nil),                   // 46: quorate.v1.Replica
-	(*Rollout)(nil),                   // 47: quorate.v1.Rollout
-	(*RecoveryNode)(nil),              // 48: quorate.v1.RecoveryNode
-	(*ParticipantStatus)(nil),         // 49: quorate.v1.ParticipantStatus
-	(*ServiceInstance)(nil),           // 50: quorate.v1.ServiceInstance
-	(*UnplacedInstance)(nil),          // 51: quorate.v1.UnplacedInstance
-	(*PlacementObstacle)(nil),         // 52: quorate.v1.PlacementObstacle
-	(*BlockedService)(nil),            // 53: quorate.v1.BlockedService
-	(*RecoveryWait)(nil),              // 54: quorate.v1.RecoveryWait
-	(*GetRecoveryRequest)(nil),        // 55: quorate.v1.GetRecoveryRequest
-	(*GetRecoveryResponse)(nil),       // 56: quorate.v1.GetRecoveryResponse
-	(*WatchRecoveryRequest)(nil),      // 57: quorate.v1.WatchRecoveryRequest
-	(*WatchRecoveryResponse)(nil),     // 58: quorate.v1.WatchRecoveryResponse
-	(*NoRecovery)(nil),                // 59: quorate.v1.NoRecovery
-	(*ExplainRecoveryRequest)(nil),    // 60: quorate.v1.ExplainRecoveryRequest
-	(*ExplainRecoveryResponse)(nil),   // 61: quorate.v1.ExplainRecoveryResponse
-	(*ReadServiceOutputRequest)(nil),  // 62: quorate.v1.ReadServiceOutputRequest
-	(*ReadServiceOutputResponse)(nil), // 63: quorate.v1.ReadServiceOutputResponse
-	(*OutputLine)(nil),                // 64: quorate.v1.OutputLine
-	(*ListServiceAgentsRequest)(nil),  // 65: quorate.v1.ListServiceAgentsRequest
-	(*ListServiceAgentsResponse)(nil), // 66: quorate.v1.ListServiceAgentsResponse
-	(*ServiceAgent)(nil),              // 67: quorate.v1.ServiceAgent
-	(*AgentParameter)(nil),            // 68: quorate.v1.AgentParameter
-	(*AgentAction)(nil),               // 69: quorate.v1.AgentAction
-	(*ParticipateRequest)(nil),        // 70: quorate.v1.ParticipateRequest
-	(*Participant)(nil),               // 71: quorate.v1.Participant
-	(*PhaseDone)(nil),                 // 72: quorate.v1.PhaseDone
-	(*ParticipateResponse)(nil),       // 73: quorate.v1.ParticipateResponse
-	(*PhaseOrder)(nil),                // 74: quorate.v1.PhaseOrder
-	(*Isolated)(nil),                  // 75: quorate.v1.Isolated
-	nil,                               // 76: quorate.v1.Service.SecretsEntry
-	nil,                               // 77: quorate.v1.Program.EnvironmentEntry
-	nil,                               // 78: quorate.v1.OcfAgent.ParametersEntry
-	nil,                               // 79: quorate.v1.Placement.SelectorEntry
-	(*durationpb.Duration)(nil),       // 80: google.protobuf.Duration
-	(*ResponseHeader)(nil),            // 81: quorate.v1.ResponseHeader
-	(*NodeFencing)(nil),               // 82: quorate.v1.NodeFencing
-	(*Token)(nil),                     // 83: quorate.v1.Token
-	(*Bookmark)(nil),                  // 84: quorate.v1.Bookmark
-	(*timestamppb.Timestamp)(nil),     // 85: google.protobuf.Timestamp
+	(Replication)(0),                  // 0: quorate.v1.Replication
+	(Risk)(0),                         // 1: quorate.v1.Risk
+	(WithoutQuorum)(0),                // 2: quorate.v1.WithoutQuorum
+	(Failover)(0),                     // 3: quorate.v1.Failover
+	(Fencing)(0),                      // 4: quorate.v1.Fencing
+	(InTransition)(0),                 // 5: quorate.v1.InTransition
+	(ServiceIntent)(0),                // 6: quorate.v1.ServiceIntent
+	(ChangeKind)(0),                   // 7: quorate.v1.ChangeKind
+	(RecoveryStage)(0),                // 8: quorate.v1.RecoveryStage
+	(InstanceState)(0),                // 9: quorate.v1.InstanceState
+	(OutputStream)(0),                 // 10: quorate.v1.OutputStream
+	(Phase)(0),                        // 11: quorate.v1.Phase
+	(LatePolicy)(0),                   // 12: quorate.v1.LatePolicy
+	(*Service)(nil),                   // 13: quorate.v1.Service
+	(*Promotion)(nil),                 // 14: quorate.v1.Promotion
+	(*Program)(nil),                   // 15: quorate.v1.Program
+	(*SystemdUnit)(nil),               // 16: quorate.v1.SystemdUnit
+	(*OcfAgent)(nil),                  // 17: quorate.v1.OcfAgent
+	(*ServiceGroup)(nil),              // 18: quorate.v1.ServiceGroup
+	(*Placement)(nil),                 // 19: quorate.v1.Placement
+	(*EveryMember)(nil),               // 20: quorate.v1.EveryMember
+	(*Readiness)(nil),                 // 21: quorate.v1.Readiness
+	(*NotifyReadiness)(nil),           // 22: quorate.v1.NotifyReadiness
+	(*Check)(nil),                     // 23: quorate.v1.Check
+	(*GrpcCheck)(nil),                 // 24: quorate.v1.GrpcCheck
+	(*CommandCheck)(nil),              // 25: quorate.v1.CommandCheck
+	(*HealthCheck)(nil),               // 26: quorate.v1.HealthCheck
+	(*RestartPolicy)(nil),             // 27: quorate.v1.RestartPolicy
+	(*LogLimits)(nil),                 // 28: quorate.v1.LogLimits
+	(*DefinedService)(nil),            // 29: quorate.v1.DefinedService
+	(*ApplyServicesRequest)(nil),      // 30: quorate.v1.ApplyServicesRequest
+	(*ApplyServicesResponse)(nil),     // 31: quorate.v1.ApplyServicesResponse
+	(*FailoverTime)(nil),              // 32: quorate.v1.FailoverTime
+	(*FailoverWait)(nil),              // 33: quorate.v1.FailoverWait
+	(*ServiceChange)(nil),             // 34: quorate.v1.ServiceChange
+	(*Shift)(nil),                     // 35: quorate.v1.Shift
+	(*ListServicesRequest)(nil),       // 36: quorate.v1.ListServicesRequest
+	(*ListServicesResponse)(nil),      // 37: quorate.v1.ListServicesResponse
+	(*DrainedNode)(nil),               // 38: quorate.v1.DrainedNode
+	(*ControlServiceRequest)(nil),     // 39: quorate.v1.ControlServiceRequest
+	(*Maintenance)(nil),               // 40: quorate.v1.Maintenance
+	(*MoveService)(nil),               // 41: quorate.v1.MoveService
+	(*RestartInstance)(nil),           // 42: quorate.v1.RestartInstance
+	(*RollBackService)(nil),           // 43: quorate.v1.RollBackService
+	(*ShutDownCluster)(nil),           // 44: quorate.v1.ShutDownCluster
+	(*DisableService)(nil),            // 45: quorate.v1.DisableService
+	(*DrainNode)(nil),                 // 46: quorate.v1.DrainNode
+	(*ControlServiceResponse)(nil),    // 47: quorate.v1.ControlServiceResponse
+	(*Recovery)(nil),                  // 48: quorate.v1.Recovery
+	(*Replica)(nil),                   // 49: quorate.v1.Replica
+	(*Rollout)(nil),                   // 50: quorate.v1.Rollout
+	(*RecoveryNode)(nil),              // 51: quorate.v1.RecoveryNode
+	(*ParticipantStatus)(nil),         // 52: quorate.v1.ParticipantStatus
+	(*ServiceInstance)(nil),           // 53: quorate.v1.ServiceInstance
+	(*UnplacedInstance)(nil),          // 54: quorate.v1.UnplacedInstance
+	(*PlacementObstacle)(nil),         // 55: quorate.v1.PlacementObstacle
+	(*BlockedService)(nil),            // 56: quorate.v1.BlockedService
+	(*RecoveryWait)(nil),              // 57: quorate.v1.RecoveryWait
+	(*GetRecoveryRequest)(nil),        // 58: quorate.v1.GetRecoveryRequest
+	(*GetRecoveryResponse)(nil),       // 59: quorate.v1.GetRecoveryResponse
+	(*WatchRecoveryRequest)(nil),      // 60: quorate.v1.WatchRecoveryRequest
+	(*WatchRecoveryResponse)(nil),     // 61: quorate.v1.WatchRecoveryResponse
+	(*NoRecovery)(nil),                // 62: quorate.v1.NoRecovery
+	(*ExplainRecoveryRequest)(nil),    // 63: quorate.v1.ExplainRecoveryRequest
+	(*ExplainRecoveryResponse)(nil),   // 64: quorate.v1.ExplainRecoveryResponse
+	(*ReadServiceOutputRequest)(nil),  // 65: quorate.v1.ReadServiceOutputRequest
+	(*ReadServiceOutputResponse)(nil), // 66: quorate.v1.ReadServiceOutputResponse
+	(*OutputLine)(nil),                // 67: quorate.v1.OutputLine
+	(*ListServiceAgentsRequest)(nil),  // 68: quorate.v1.ListServiceAgentsRequest
+	(*ListServiceAgentsResponse)(nil), // 69: quorate.v1.ListServiceAgentsResponse
+	(*ServiceAgent)(nil),              // 70: quorate.v1.ServiceAgent
+	(*AgentParameter)(nil),            // 71: quorate.v1.AgentParameter
+	(*AgentAction)(nil),               // 72: quorate.v1.AgentAction
+	(*ParticipateRequest)(nil),        // 73: quorate.v1.ParticipateRequest
+	(*Participant)(nil),               // 74: quorate.v1.Participant
+	(*PhaseDone)(nil),                 // 75: quorate.v1.PhaseDone
+	(*ParticipateResponse)(nil),       // 76: quorate.v1.ParticipateResponse
+	(*PhaseOrder)(nil),                // 77: quorate.v1.PhaseOrder
+	(*Isolated)(nil),                  // 78: quorate.v1.Isolated
+	nil,                               // 79: quorate.v1.Service.SecretsEntry
+	nil,                               // 80: quorate.v1.Program.EnvironmentEntry
+	nil,                               // 81: quorate.v1.OcfAgent.ParametersEntry
+	nil,                               // 82: quorate.v1.Placement.SelectorEntry
+	(*durationpb.Duration)(nil),       // 83: google.protobuf.Duration
+	(*ResponseHeader)(nil),            // 84: quorate.v1.ResponseHeader
+	(*NodeFencing)(nil),               // 85: quorate.v1.NodeFencing
+	(*Token)(nil),                     // 86: quorate.v1.Token
+	(*Bookmark)(nil),                  // 87: quorate.v1.Bookmark
+	(*timestamppb.Timestamp)(nil),     // 88: google.protobuf.Timestamp
 }
 var file_quorate_v1_recovery_proto_depIdxs = []int32{
-	13,  // 0: quorate.v1.Service.program:type_name -> quorate.v1.Program
-	13,  // 1: quorate.v1.Service.task:type_name -> quorate.v1.Program
-	14,  // 2: quorate.v1.Service.systemd:type_name -> quorate.v1.SystemdUnit
-	15,  // 3: quorate.v1.Service.ocf:type_name -> quorate.v1.OcfAgent
-	16,  // 4: quorate.v1.Service.site_group:type_name -> quorate.v1.ServiceGroup
-	17,  // 5: quorate.v1.Service.placement:type_name -> quorate.v1.Placement
-	0,   // 6: quorate.v1.Service.without_quorum:type_name -> quorate.v1.WithoutQuorum
-	80,  // 7: quorate.v1.Service.grace:type_name -> google.protobuf.Duration
-	80,  // 8: quorate.v1.Service.loss_timeout:type_name -> google.protobuf.Duration
-	3,   // 9: quorate.v1.Service.in_transition:type_name -> quorate.v1.InTransition
-	19,  // 10: quorate.v1.Service.readiness:type_name -> quorate.v1.Readiness
-	24,  // 11: quorate.v1.Service.health:type_name -> quorate.v1.HealthCheck
-	80,  // 12: quorate.v1.Service.start_timeout:type_name -> google.protobuf.Duration
-	80,  // 13: quorate.v1.Service.stop_timeout:type_name -> google.protobuf.Duration
-	25,  // 14: quorate.v1.Service.restart:type_name -> quorate.v1.RestartPolicy
-	26,  // 15: quorate.v1.Service.log:type_name -> quorate.v1.LogLimits
-	80,  // 16: quorate.v1.Service.outlive_agent:type_name -> google.protobuf.Duration
-	1,   // 17: quorate.v1.Service.failover:type_name -> quorate.v1.Failover
-	76,  // 18: quorate.v1.Service.secrets:type_name -> quorate.v1.Service.SecretsEntry
-	80,  // 19: quorate.v1.Service.monitor_timeout:type_name -> google.protobuf.Duration
-	2,   // 20: quorate.v1.Service.fencing:type_name -> quorate.v1.Fencing
-	12,  // 21: quorate.v1.Service.promoted:type_name -> quorate.v1.Promotion
-	80,  // 22: quorate.v1.Promotion.promote_timeout:type_name -> google.protobuf.Duration
-	80,  // 23: quorate.v1.Promotion.demote_timeout:type_name -> google.protobuf.Duration
-	80,  // 24: quorate.v1.Promotion.interval:type_name -> google.protobuf.Duration
-	80,  // 25: quorate.v1.Promotion.max_lag:type_name -> google.protobuf.Duration
-	77,  // 26: quorate.v1.Program.environment:type_name -> quorate.v1.Program.EnvironmentEntry
-	78,  // 27: quorate.v1.OcfAgent.parameters:type_name -> quorate.v1.OcfAgent.ParametersEntry
-	18,  // 28: quorate.v1.Placement.every_member:type_name -> quorate.v1.EveryMember
-	79,  // 29: quorate.v1.Placement.selector:type_name -> quorate.v1.Placement.SelectorEntry
-	20,  // 30: quorate.v1.Readiness.notify:type_name -> quorate.v1.NotifyReadiness
-	21,  // 31: quorate.v1.Readiness.check:type_name -> quorate.v1.Check
-	80,  // 32: quorate.v1.Readiness.interval:type_name -> google.protobuf.Duration
-	22,  // 33: quorate.v1.Check.grpc:type_name -> quorate.v1.GrpcCheck
-	23,  // 34: quorate.v1.Check.command:type_name -> quorate.v1.CommandCheck
-	80,  // 35: quorate.v1.Check.timeout:type_name -> google.protobuf.Duration
-	21,  // 36: quorate.v1.HealthCheck.check:type_name -> quorate.v1.Check
-	80,  // 37: quorate.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	80,  // 38: quorate.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	80,  // 39: quorate.v1.RestartPolicy.pause:type_name -> google.protobuf.Duration
-	80,  // 40: quorate.v1.RestartPolicy.pause_max:type_name -> google.protobuf.Duration
-	11,  // 41: quorate.v1.DefinedService.service:type_name -> quorate.v1.Service
-	4,   // 42: quorate.v1.DefinedService.intent:type_name -> quorate.v1.ServiceIntent
-	11,  // 43: quorate.v1.ApplyServicesRequest.services:type_name -> quorate.v1.Service
-	81,  // 44: quorate.v1.ApplyServicesResponse.header:type_name -> quorate.v1.ResponseHeader
-	31,  // 45: quorate.v1.ApplyServicesResponse.changes:type_name -> quorate.v1.ServiceChange
-	32,  // 46: quorate.v1.ApplyServicesResponse.shifts:type_name -> quorate.v1.Shift
-	32,  // 47: quorate.v1.ApplyServicesResponse.restarts:type_name -> quorate.v1.Shift
-	30,  // 48: quorate.v1.ApplyServicesResponse.failover_times:type_name -> quorate.v1.FailoverTime
-	80,  // 49: quorate.v1.FailoverTime.time:type_name -> google.protobuf.Duration
-	5,   // 50: quorate.v1.ServiceChange.kind:type_name -> quorate.v1.ChangeKind
-	81,  // 51: quorate.v1.ListServicesResponse.header:type_name -> quorate.v1.ResponseHeader
-	27,  // 52: quorate.v1.ListServicesResponse.services:type_name -> quorate.v1.DefinedService
-	35,  // 53: quorate.v1.ListServicesResponse.drained:type_name -> quorate.v1.DrainedNode
-	37,  // 54: quorate.v1.ListServicesResponse.maintenance:type_name -> quorate.v1.Maintenance
-	38,  // 55: quorate.v1.ControlServiceRequest.move:type_name -> quorate.v1.MoveService
-	42,  // 56: quorate.v1.ControlServiceRequest.disable:type_name -> quorate.v1.DisableService
-	43,  // 57: quorate.v1.ControlServiceRequest.drain:type_name -> quorate.v1.DrainNode
-	37,  // 58: quorate.v1.ControlServiceRequest.maintain:type_name -> quorate.v1.Maintenance
-	37,  // 59: quorate.v1.ControlServiceRequest.end_maintenance:type_name -> quorate.v1.Maintenance
-	39,  // 60: quorate.v1.ControlServiceRequest.restart_instance:type_name -> quorate.v1.RestartInstance
-	40,  // 61: quorate.v1.ControlServiceRequest.roll_back:type_name -> quorate.v1.RollBackService
-	41,  // 62: quorate.v1.ControlServiceRequest.shut_down:type_name -> quorate.v1.ShutDownCluster
-	81,  // 63: quorate.v1.ControlServiceResponse.header:type_name -> quorate.v1.ResponseHeader
-	6,   // 64: quorate.v1.Recovery.stage:type_name -> quorate.v1.RecoveryStage
-	80,  // 65: quorate.v1.Recovery.since:type_name -> google.protobuf.Duration
-	80,  // 66: quorate.v1.Recovery.took:type_name -> google.protobuf.Duration
-	48,  // 67: quorate.v1.Recovery.nodes:type_name -> quorate.v1.RecoveryNode
-	50,  // 68: quorate.v1.Recovery.instances:type_name -> quorate.v1.ServiceInstance
-	51,  // 69: quorate.v1.Recovery.unplaced:type_name -> quorate.v1.UnplacedInstance
-	53,  // 70: quorate.v1.Recovery.blocked:type_name -> quorate.v1.BlockedService
-	54,  // 71: quorate.v1.Recovery.waits:type_name -> quorate.v1.RecoveryWait
-	82,  // 72: quorate.v1.Recovery.fencing:type_name -> quorate.v1.NodeFencing
-	47,  // 73: quorate.v1.Recovery.rollouts:type_name -> quorate.v1.Rollout
-	50,  // 74: quorate.v1.Recovery.failed_stops:type_name -> quorate.v1.ServiceInstance
-	46,  // 75: quorate.v1.Recovery.replicas:type_name -> quorate.v1.Replica
-	49,  // 76: quorate.v1.RecoveryNode.participants:type_name -> quorate.v1.ParticipantStatus
-	9,   // 77: quorate.v1.ParticipantStatus.phase:type_name -> quorate.v1.Phase
-	7,   // 78: quorate.v1.ServiceInstance.state:type_name -> quorate.v1.InstanceState
-	83,  // 79: quorate.v1.ServiceInstance.token:type_name -> quorate.v1.Token
-	52,  // 80: quorate.v1.UnplacedInstance.obstacles:type_name -> quorate.v1.PlacementObstacle
-	81,  // 81: quorate.v1.GetRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
-	45,  // 82: quorate.v1.GetRecoveryResponse.recovery:type_name -> quorate.v1.Recovery
-	81,  // 83: quorate.v1.WatchRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
-	45,  // 84: quorate.v1.WatchRecoveryResponse.recovery:type_name -> quorate.v1.Recovery
-	59,  // 85: quorate.v1.WatchRecoveryResponse.no_recovery:type_name -> quorate.v1.NoRecovery
-	84,  // 86: quorate.v1.WatchRecoveryResponse.bookmark:type_name -> quorate.v1.Bookmark
-	81,  // 87: quorate.v1.ExplainRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
-	32,  // 88: quorate.v1.ExplainRecoveryResponse.shifts:type_name -> quorate.v1.Shift
-	32,  // 89: quorate.v1.ExplainRecoveryResponse.restarts:type_name -> quorate.v1.Shift
-	80,  // 90: quorate.v1.ReadServiceOutputRequest.wait:type_name -> google.protobuf.Duration
-	81,  // 91: quorate.v1.ReadServiceOutputResponse.header:type_name -> quorate.v1.ResponseHeader
-	64,  // 92: quorate.v1.ReadServiceOutputResponse.lines:type_name -> quorate.v1.OutputLine
-	85,  // 93: quorate.v1.OutputLine.time:type_name -> google.protobuf.Timestamp
-	8,   // 94: quorate.v1.OutputLine.stream:type_name -> quorate.v1.OutputStream
-	81,  // 95: quorate.v1.ListServiceAgentsResponse.header:type_name -> quorate.v1.ResponseHeader
-	67,  // 96: quorate.v1.ListServiceAgentsResponse.agents:type_name -> quorate.v1.ServiceAgent
-	68,  // 97: quorate.v1.ServiceAgent.parameters:type_name -> quorate.v1.AgentParameter
-	69,  // 98: quorate.v1.ServiceAgent.actions:type_name -> quorate.v1.AgentAction
-	80,  // 99: quorate.v1.AgentAction.timeout:type_name -> google.protobuf.Duration
-	80,  // 100: quorate.v1.AgentAction.interval:type_name -> google.protobuf.Duration
-	71,  // 101: quorate.v1.ParticipateRequest.participant:type_name -> quorate.v1.Participant
-	72,  // 102: quorate.v1.ParticipateRequest.done:type_name -> quorate.v1.PhaseDone
-	80,  // 103: quorate.v1.Participant.deadline:type_name -> google.protobuf.Duration
-	10,  // 104: quorate.v1.Participant.late:type_name -> quorate.v1.LatePolicy
-	9,   // 105: quorate.v1.PhaseDone.phase:type_name -> quorate.v1.Phase
-	81,  // 106: quorate.v1.ParticipateResponse.header:type_name -> quorate.v1.ResponseHeader
-	74,  // 107: quorate.v1.ParticipateResponse.order:type_name -> quorate.v1.PhaseOrder
-	75,  // 108: quorate.v1.ParticipateResponse.isolated:type_name -> quorate.v1.Isolated
-	84,  // 109: quorate.v1.ParticipateResponse.bookmark:type_name -> quorate.v1.Bookmark
-	9,   // 110: quorate.v1.PhaseOrder.phase:type_name -> quorate.v1.Phase
-	9,   // 111: quorate.v1.Isolated.phase:type_name -> quorate.v1.Phase
-	28,  // 112: quorate.v1.RecoveryService.ApplyServices:input_type -> quorate.v1.ApplyServicesRequest
-	33,  // 113: quorate.v1.RecoveryService.ListServices:input_type -> quorate.v1.ListServicesRequest
-	36,  // 114: quorate.v1.RecoveryService.ControlService:input_type -> quorate.v1.ControlServiceRequest
-	55,  // 115: quorate.v1.RecoveryService.GetRecovery:input_type -> quorate.v1.GetRecoveryRequest
-	57,  // 116: quorate.v1.RecoveryService.WatchRecovery:input_type -> quorate.v1.WatchRecoveryRequest
-	60,  // 117: quorate.v1.RecoveryService.ExplainRecovery:input_type -> quorate.v1.ExplainRecoveryRequest
-	62,  // 118: quorate.v1.RecoveryService.ReadServiceOutput:input_type -> quorate.v1.ReadServiceOutputRequest
-	65,  // 119: quorate.v1.RecoveryService.ListServiceAgents:input_type -> quorate.v1.ListServiceAgentsRequest
-	70,  // 120: quorate.v1.RecoveryService.Participate:input_type -> quorate.v1.ParticipateRequest
-	29,  // 121: quorate.v1.RecoveryService.ApplyServices:output_type -> quorate.v1.ApplyServicesResponse
-	34,  // 122: quorate.v1.RecoveryService.ListServices:output_type -> quorate.v1.ListServicesResponse
-	44,  // 123: quorate.v1.RecoveryService.ControlService:output_type -> quorate.v1.ControlServiceResponse
-	56,  // 124: quorate.v1.RecoveryService.GetRecovery:output_type -> quorate.v1.GetRecoveryResponse
-	58,  // 125: quorate.v1.RecoveryService.WatchRecovery:output_type -> quorate.v1.WatchRecoveryResponse
-	61,  // 126: quorate.v1.RecoveryService.ExplainRecovery:output_type -> quorate.v1.ExplainRecoveryResponse
-	63,  // 127: quorate.v1.RecoveryService.ReadServiceOutput:output_type -> quorate.v1.ReadServiceOutputResponse
-	66,  // 128: quorate.v1.RecoveryService.ListServiceAgents:output_type -> quorate.v1.ListServiceAgentsResponse
-	73,  // 129: quorate.v1.RecoveryService.Participate:output_type -> quorate.v1.ParticipateResponse
-	121, // [121:130] is the sub-list for method output_type
-	112, // [112:121] is the sub-list for method input_type
-	112, // [112:112] is the sub-list for extension type_name
-	112, // [112:112] is the sub-list for extension extendee
-	0,   // [0:112] is the sub-list for field type_name
+	15,  // 0: quorate.v1.Service.program:type_name -> quorate.v1.Program
+	15,  // 1: quorate.v1.Service.task:type_name -> quorate.v1.Program
+	16,  // 2: quorate.v1.Service.systemd:type_name -> quorate.v1.SystemdUnit
+	17,  // 3: quorate.v1.Service.ocf:type_name -> quorate.v1.OcfAgent
+	18,  // 4: quorate.v1.Service.site_group:type_name -> quorate.v1.ServiceGroup
+	19,  // 5: quorate.v1.Service.placement:type_name -> quorate.v1.Placement
+	2,   // 6: quorate.v1.Service.without_quorum:type_name -> quorate.v1.WithoutQuorum
+	83,  // 7: quorate.v1.Service.grace:type_name -> google.protobuf.Duration
+	83,  // 8: quorate.v1.Service.loss_timeout:type_name -> google.protobuf.Duration
+	5,   // 9: quorate.v1.Service.in_transition:type_name -> quorate.v1.InTransition
+	21,  // 10: quorate.v1.Service.readiness:type_name -> quorate.v1.Readiness
+	26,  // 11: quorate.v1.Service.health:type_name -> quorate.v1.HealthCheck
+	83,  // 12: quorate.v1.Service.start_timeout:type_name -> google.protobuf.Duration
+	83,  // 13: quorate.v1.Service.stop_timeout:type_name -> google.protobuf.Duration
+	27,  // 14: quorate.v1.Service.restart:type_name -> quorate.v1.RestartPolicy
+	28,  // 15: quorate.v1.Service.log:type_name -> quorate.v1.LogLimits
+	83,  // 16: quorate.v1.Service.outlive_agent:type_name -> google.protobuf.Duration
+	3,   // 17: quorate.v1.Service.failover:type_name -> quorate.v1.Failover
+	79,  // 18: quorate.v1.Service.secrets:type_name -> quorate.v1.Service.SecretsEntry
+	83,  // 19: quorate.v1.Service.monitor_timeout:type_name -> google.protobuf.Duration
+	4,   // 20: quorate.v1.Service.fencing:type_name -> quorate.v1.Fencing
+	14,  // 21: quorate.v1.Service.promoted:type_name -> quorate.v1.Promotion
+	1,   // 22: quorate.v1.Service.accept_risks:type_name -> quorate.v1.Risk
+	83,  // 23: quorate.v1.Promotion.promote_timeout:type_name -> google.protobuf.Duration
+	83,  // 24: quorate.v1.Promotion.demote_timeout:type_name -> google.protobuf.Duration
+	83,  // 25: quorate.v1.Promotion.interval:type_name -> google.protobuf.Duration
+	83,  // 26: quorate.v1.Promotion.max_lag:type_name -> google.protobuf.Duration
+	0,   // 27: quorate.v1.Promotion.replication:type_name -> quorate.v1.Replication
+	80,  // 28: quorate.v1.Program.environment:type_name -> quorate.v1.Program.EnvironmentEntry
+	81,  // 29: quorate.v1.OcfAgent.parameters:type_name -> quorate.v1.OcfAgent.ParametersEntry
+	20,  // 30: quorate.v1.Placement.every_member:type_name -> quorate.v1.EveryMember
+	82,  // 31: quorate.v1.Placement.selector:type_name -> quorate.v1.Placement.SelectorEntry
+	22,  // 32: quorate.v1.Readiness.notify:type_name -> quorate.v1.NotifyReadiness
+	23,  // 33: quorate.v1.Readiness.check:type_name -> quorate.v1.Check
+	83,  // 34: quorate.v1.Readiness.interval:type_name -> google.protobuf.Duration
+	24,  // 35: quorate.v1.Check.grpc:type_name -> quorate.v1.GrpcCheck
+	25,  // 36: quorate.v1.Check.command:type_name -> quorate.v1.CommandCheck
+	83,  // 37: quorate.v1.Check.timeout:type_name -> google.protobuf.Duration
+	23,  // 38: quorate.v1.HealthCheck.check:type_name -> quorate.v1.Check
+	83,  // 39: quorate.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	83,  // 40: quorate.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	83,  // 41: quorate.v1.RestartPolicy.pause:type_name -> google.protobuf.Duration
+	83,  // 42: quorate.v1.RestartPolicy.pause_max:type_name -> google.protobuf.Duration
+	13,  // 43: quorate.v1.DefinedService.service:type_name -> quorate.v1.Service
+	6,   // 44: quorate.v1.DefinedService.intent:type_name -> quorate.v1.ServiceIntent
+	13,  // 45: quorate.v1.ApplyServicesRequest.services:type_name -> quorate.v1.Service
+	84,  // 46: quorate.v1.ApplyServicesResponse.header:type_name -> quorate.v1.ResponseHeader
+	34,  // 47: quorate.v1.ApplyServicesResponse.changes:type_name -> quorate.v1.ServiceChange
+	35,  // 48: quorate.v1.ApplyServicesResponse.shifts:type_name -> quorate.v1.Shift
+	35,  // 49: quorate.v1.ApplyServicesResponse.restarts:type_name -> quorate.v1.Shift
+	32,  // 50: quorate.v1.ApplyServicesResponse.failover_times:type_name -> quorate.v1.FailoverTime
+	33,  // 51: quorate.v1.ApplyServicesResponse.failover_waits:type_name -> quorate.v1.FailoverWait
+	83,  // 52: quorate.v1.FailoverTime.time:type_name -> google.protobuf.Duration
+	7,   // 53: quorate.v1.ServiceChange.kind:type_name -> quorate.v1.ChangeKind
+	84,  // 54: quorate.v1.ListServicesResponse.header:type_name -> quorate.v1.ResponseHeader
+	29,  // 55: quorate.v1.ListServicesResponse.services:type_name -> quorate.v1.DefinedService
+	38,  // 56: quorate.v1.ListServicesResponse.drained:type_name -> quorate.v1.DrainedNode
+	40,  // 57: quorate.v1.ListServicesResponse.maintenance:type_name -> quorate.v1.Maintenance
+	41,  // 58: quorate.v1.ControlServiceRequest.move:type_name -> quorate.v1.MoveService
+	45,  // 59: quorate.v1.ControlServiceRequest.disable:type_name -> quorate.v1.DisableService
+	46,  // 60: quorate.v1.ControlServiceRequest.drain:type_name -> quorate.v1.DrainNode
+	40,  // 61: quorate.v1.ControlServiceRequest.maintain:type_name -> quorate.v1.Maintenance
+	40,  // 62: quorate.v1.ControlServiceRequest.end_maintenance:type_name -> quorate.v1.Maintenance
+	42,  // 63: quorate.v1.ControlServiceRequest.restart_instance:type_name -> quorate.v1.RestartInstance
+	43,  // 64: quorate.v1.ControlServiceRequest.roll_back:type_name -> quorate.v1.RollBackService
+	44,  // 65: quorate.v1.ControlServiceRequest.shut_down:type_name -> quorate.v1.ShutDownCluster
+	84,  // 66: quorate.v1.ControlServiceResponse.header:type_name -> quorate.v1.ResponseHeader
+	8,   // 67: quorate.v1.Recovery.stage:type_name -> quorate.v1.RecoveryStage
+	83,  // 68: quorate.v1.Recovery.since:type_name -> google.protobuf.Duration
+	83,  // 69: quorate.v1.Recovery.took:type_name -> google.protobuf.Duration
+	51,  // 70: quorate.v1.Recovery.nodes:type_name -> quorate.v1.RecoveryNode
+	53,  // 71: quorate.v1.Recovery.instances:type_name -> quorate.v1.ServiceInstance
+	54,  // 72: quorate.v1.Recovery.unplaced:type_name -> quorate.v1.UnplacedInstance
+	56,  // 73: quorate.v1.Recovery.blocked:type_name -> quorate.v1.BlockedService
+	57,  // 74: quorate.v1.Recovery.waits:type_name -> quorate.v1.RecoveryWait
+	85,  // 75: quorate.v1.Recovery.fencing:type_name -> quorate.v1.NodeFencing
+	50,  // 76: quorate.v1.Recovery.rollouts:type_name -> quorate.v1.Rollout
+	53,  // 77: quorate.v1.Recovery.failed_stops:type_name -> quorate.v1.ServiceInstance
+	49,  // 78: quorate.v1.Recovery.replicas:type_name -> quorate.v1.Replica
+	52,  // 79: quorate.v1.RecoveryNode.participants:type_name -> quorate.v1.ParticipantStatus
+	11,  // 80: quorate.v1.ParticipantStatus.phase:type_name -> quorate.v1.Phase
+	9,   // 81: quorate.v1.ServiceInstance.state:type_name -> quorate.v1.InstanceState
+	86,  // 82: quorate.v1.ServiceInstance.token:type_name -> quorate.v1.Token
+	55,  // 83: quorate.v1.UnplacedInstance.obstacles:type_name -> quorate.v1.PlacementObstacle
+	84,  // 84: quorate.v1.GetRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
+	48,  // 85: quorate.v1.GetRecoveryResponse.recovery:type_name -> quorate.v1.Recovery
+	84,  // 86: quorate.v1.WatchRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
+	48,  // 87: quorate.v1.WatchRecoveryResponse.recovery:type_name -> quorate.v1.Recovery
+	62,  // 88: quorate.v1.WatchRecoveryResponse.no_recovery:type_name -> quorate.v1.NoRecovery
+	87,  // 89: quorate.v1.WatchRecoveryResponse.bookmark:type_name -> quorate.v1.Bookmark
+	84,  // 90: quorate.v1.ExplainRecoveryResponse.header:type_name -> quorate.v1.ResponseHeader
+	35,  // 91: quorate.v1.ExplainRecoveryResponse.shifts:type_name -> quorate.v1.Shift
+	35,  // 92: quorate.v1.ExplainRecoveryResponse.restarts:type_name -> quorate.v1.Shift
+	83,  // 93: quorate.v1.ReadServiceOutputRequest.wait:type_name -> google.protobuf.Duration
+	84,  // 94: quorate.v1.ReadServiceOutputResponse.header:type_name -> quorate.v1.ResponseHeader
+	67,  // 95: quorate.v1.ReadServiceOutputResponse.lines:type_name -> quorate.v1.OutputLine
+	88,  // 96: quorate.v1.OutputLine.time:type_name -> google.protobuf.Timestamp
+	10,  // 97: quorate.v1.OutputLine.stream:type_name -> quorate.v1.OutputStream
+	84,  // 98: quorate.v1.ListServiceAgentsResponse.header:type_name -> quorate.v1.ResponseHeader
+	70,  // 99: quorate.v1.ListServiceAgentsResponse.agents:type_name -> quorate.v1.ServiceAgent
+	71,  // 100: quorate.v1.ServiceAgent.parameters:type_name -> quorate.v1.AgentParameter
+	72,  // 101: quorate.v1.ServiceAgent.actions:type_name -> quorate.v1.AgentAction
+	83,  // 102: quorate.v1.AgentAction.timeout:type_name -> google.protobuf.Duration
+	83,  // 103: quorate.v1.AgentAction.interval:type_name -> google.protobuf.Duration
+	74,  // 104: quorate.v1.ParticipateRequest.participant:type_name -> quorate.v1.Participant
+	75,  // 105: quorate.v1.ParticipateRequest.done:type_name -> quorate.v1.PhaseDone
+	83,  // 106: quorate.v1.Participant.deadline:type_name -> google.protobuf.Duration
+	12,  // 107: quorate.v1.Participant.late:type_name -> quorate.v1.LatePolicy
+	11,  // 108: quorate.v1.PhaseDone.phase:type_name -> quorate.v1.Phase
+	84,  // 109: quorate.v1.ParticipateResponse.header:type_name -> quorate.v1.ResponseHeader
+	77,  // 110: quorate.v1.ParticipateResponse.order:type_name -> quorate.v1.PhaseOrder
+	78,  // 111: quorate.v1.ParticipateResponse.isolated:type_name -> quorate.v1.Isolated
+	87,  // 112: quorate.v1.ParticipateResponse.bookmark:type_name -> quorate.v1.Bookmark
+	11,  // 113: quorate.v1.PhaseOrder.phase:type_name -> quorate.v1.Phase
+	11,  // 114: quorate.v1.Isolated.phase:type_name -> quorate.v1.Phase
+	30,  // 115: quorate.v1.RecoveryService.ApplyServices:input_type -> quorate.v1.ApplyServicesRequest
+	36,  // 116: quorate.v1.RecoveryService.ListServices:input_type -> quorate.v1.ListServicesRequest
+	39,  // 117: quorate.v1.RecoveryService.ControlService:input_type -> quorate.v1.ControlServiceRequest
+	58,  // 118: quorate.v1.RecoveryService.GetRecovery:input_type -> quorate.v1.GetRecoveryRequest
+	60,  // 119: quorate.v1.RecoveryService.WatchRecovery:input_type -> quorate.v1.WatchRecoveryRequest
+	63,  // 120: quorate.v1.RecoveryService.ExplainRecovery:input_type -> quorate.v1.ExplainRecoveryRequest
+	65,  // 121: quorate.v1.RecoveryService.ReadServiceOutput:input_type -> quorate.v1.ReadServiceOutputRequest
+	68,  // 122: quorate.v1.RecoveryService.ListServiceAgents:input_type -> quorate.v1.ListServiceAgentsRequest
+	73,  // 123: quorate.v1.RecoveryService.Participate:input_type -> quorate.v1.ParticipateRequest
+	31,  // 124: quorate.v1.RecoveryService.ApplyServices:output_type -> quorate.v1.ApplyServicesResponse
+	37,  // 125: quorate.v1.RecoveryService.ListServices:output_type -> quorate.v1.ListServicesResponse
+	47,  // 126: quorate.v1.RecoveryService.ControlService:output_type -> quorate.v1.ControlServiceResponse
+	59,  // 127: quorate.v1.RecoveryService.GetRecovery:output_type -> quorate.v1.GetRecoveryResponse
+	61,  // 128: quorate.v1.RecoveryService.WatchRecovery:output_type -> quorate.v1.WatchRecoveryResponse
+	64,  // 129: quorate.v1.RecoveryService.ExplainRecovery:output_type -> quorate.v1.ExplainRecoveryResponse
+	66,  // 130: quorate.v1.RecoveryService.ReadServiceOutput:output_type -> quorate.v1.ReadServiceOutputResponse
+	69,  // 131: quorate.v1.RecoveryService.ListServiceAgents:output_type -> quorate.v1.ListServiceAgentsResponse
+	76,  // 132: quorate.v1.RecoveryService.Participate:output_type -> quorate.v1.ParticipateResponse
+	124, // [124:133] is the sub-list for method output_type
+	115, // [115:124] is the sub-list for method input_type
+	115, // [115:115] is the sub-list for extension type_name
+	115, // [115:115] is the sub-list for extension extendee
+	0,   // [0:115] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_recovery_proto_init() }
@@ -6744,7 +6993,7 @@ func file_quorate_v1_recovery_proto_init() {
 		(*Check_Command)(nil),
 	}
 	file_quorate_v1_recovery_proto_msgTypes[14].OneofWrappers = []any{}
-	file_quorate_v1_recovery_proto_msgTypes[25].OneofWrappers = []any{
+	file_quorate_v1_recovery_proto_msgTypes[26].OneofWrappers = []any{
 		(*ControlServiceRequest_Start)(nil),
 		(*ControlServiceRequest_Stop)(nil),
 		(*ControlServiceRequest_Restart)(nil),
@@ -6760,18 +7009,18 @@ func file_quorate_v1_recovery_proto_init() {
 		(*ControlServiceRequest_RollBack)(nil),
 		(*ControlServiceRequest_ShutDown)(nil),
 	}
-	file_quorate_v1_recovery_proto_msgTypes[35].OneofWrappers = []any{}
-	file_quorate_v1_recovery_proto_msgTypes[47].OneofWrappers = []any{
+	file_quorate_v1_recovery_proto_msgTypes[36].OneofWrappers = []any{}
+	file_quorate_v1_recovery_proto_msgTypes[48].OneofWrappers = []any{
 		(*WatchRecoveryResponse_Recovery)(nil),
 		(*WatchRecoveryResponse_NoRecovery)(nil),
 		(*WatchRecoveryResponse_Bookmark)(nil),
 	}
-	file_quorate_v1_recovery_proto_msgTypes[51].OneofWrappers = []any{}
-	file_quorate_v1_recovery_proto_msgTypes[59].OneofWrappers = []any{
+	file_quorate_v1_recovery_proto_msgTypes[52].OneofWrappers = []any{}
+	file_quorate_v1_recovery_proto_msgTypes[60].OneofWrappers = []any{
 		(*ParticipateRequest_Participant)(nil),
 		(*ParticipateRequest_Done)(nil),
 	}
-	file_quorate_v1_recovery_proto_msgTypes[62].OneofWrappers = []any{
+	file_quorate_v1_recovery_proto_msgTypes[63].OneofWrappers = []any{
 		(*ParticipateResponse_Order)(nil),
 		(*ParticipateResponse_Isolated)(nil),
 		(*ParticipateResponse_Bookmark)(nil),
@@ -6781,8 +7030,8 @@ func file_quorate_v1_recovery_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_recovery_proto_rawDesc), len(file_quorate_v1_recovery_proto_rawDesc)),
-			NumEnums:      11,
-			NumMessages:   69,
+			NumEnums:      13,
+			NumMessages:   70,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

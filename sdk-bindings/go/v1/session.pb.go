@@ -435,6 +435,8 @@ type GetSessionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Public id of the session, such as "7-42".
 	SessionId string `protobuf:"bytes,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
+	// Required consistency of the response.
+	Consistency Consistency `protobuf:"varint,2,opt,name=consistency,proto3,enum=quorate.v1.Consistency" json:"consistency,omitempty"`
 	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
 	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -476,6 +478,13 @@ func (x *GetSessionRequest) GetSessionId() string {
 		return x.SessionId
 	}
 	return ""
+}
+
+func (x *GetSessionRequest) GetConsistency() Consistency {
+	if x != nil {
+		return x.Consistency
+	}
+	return Consistency_CONSISTENCY_UNSPECIFIED
 }
 
 func (x *GetSessionRequest) GetRequireQuorum() bool {
@@ -547,6 +556,8 @@ type ListSessionsRequest struct {
 	PageSize uint32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// `next_page_token` of the previous page; empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Required consistency of the response.
+	Consistency Consistency `protobuf:"varint,3,opt,name=consistency,proto3,enum=quorate.v1.Consistency" json:"consistency,omitempty"`
 	// True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so.
 	RequireQuorum bool `protobuf:"varint,15,opt,name=require_quorum,json=requireQuorum,proto3" json:"require_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -595,6 +606,13 @@ func (x *ListSessionsRequest) GetPageToken() string {
 		return x.PageToken
 	}
 	return ""
+}
+
+func (x *ListSessionsRequest) GetConsistency() Consistency {
+	if x != nil {
+		return x.Consistency
+	}
+	return Consistency_CONSISTENCY_UNSPECIFIED
 }
 
 func (x *ListSessionsRequest) GetRequireQuorum() bool {
@@ -867,7 +885,7 @@ var File_quorate_v1_session_proto protoreflect.FileDescriptor
 const file_quorate_v1_session_proto_rawDesc = "" +
 	"\n" +
 	"\x18quorate/v1/session.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x17quorate/v1/rights.proto\"\xef\x02\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\xef\x02\n" +
 	"\aSession\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\tR\tsessionId\x12\x14\n" +
@@ -903,18 +921,20 @@ const file_quorate_v1_session_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12+\n" +
 	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x1d\n" +
 	"\n" +
-	"session_id\x18\x03 \x01(\tR\tsessionId\"Y\n" +
+	"session_id\x18\x03 \x01(\tR\tsessionId\"\x94\x01\n" +
 	"\x11GetSessionRequest\x12\x1d\n" +
 	"\n" +
-	"session_id\x18\x01 \x01(\tR\tsessionId\x12%\n" +
+	"session_id\x18\x01 \x01(\tR\tsessionId\x129\n" +
+	"\vconsistency\x18\x02 \x01(\x0e2\x17.quorate.v1.ConsistencyR\vconsistency\x12%\n" +
 	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"w\n" +
 	"\x12GetSessionResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12-\n" +
-	"\asession\x18\x02 \x01(\v2\x13.quorate.v1.SessionR\asession\"x\n" +
+	"\asession\x18\x02 \x01(\v2\x13.quorate.v1.SessionR\asession\"\xb3\x01\n" +
 	"\x13ListSessionsRequest\x12\x1b\n" +
 	"\tpage_size\x18\x01 \x01(\rR\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x02 \x01(\tR\tpageToken\x12%\n" +
+	"page_token\x18\x02 \x01(\tR\tpageToken\x129\n" +
+	"\vconsistency\x18\x03 \x01(\x0e2\x17.quorate.v1.ConsistencyR\vconsistency\x12%\n" +
 	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\xa3\x01\n" +
 	"\x14ListSessionsResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12/\n" +
@@ -973,6 +993,7 @@ var file_quorate_v1_session_proto_goTypes = []any{
 	(*EndSessionResponse)(nil),   // 12: quorate.v1.EndSessionResponse
 	(*durationpb.Duration)(nil),  // 13: google.protobuf.Duration
 	(*ResponseHeader)(nil),       // 14: quorate.v1.ResponseHeader
+	(Consistency)(0),             // 15: quorate.v1.Consistency
 }
 var file_quorate_v1_session_proto_depIdxs = []int32{
 	13, // 0: quorate.v1.Session.ttl:type_name -> google.protobuf.Duration
@@ -982,29 +1003,31 @@ var file_quorate_v1_session_proto_depIdxs = []int32{
 	13, // 4: quorate.v1.OpenSessionResponse.ttl:type_name -> google.protobuf.Duration
 	14, // 5: quorate.v1.KeepAliveResponse.header:type_name -> quorate.v1.ResponseHeader
 	13, // 6: quorate.v1.KeepAliveResponse.ttl:type_name -> google.protobuf.Duration
-	14, // 7: quorate.v1.GetSessionResponse.header:type_name -> quorate.v1.ResponseHeader
-	0,  // 8: quorate.v1.GetSessionResponse.session:type_name -> quorate.v1.Session
-	14, // 9: quorate.v1.ListSessionsResponse.header:type_name -> quorate.v1.ResponseHeader
-	0,  // 10: quorate.v1.ListSessionsResponse.sessions:type_name -> quorate.v1.Session
-	14, // 11: quorate.v1.CloseSessionResponse.header:type_name -> quorate.v1.ResponseHeader
-	14, // 12: quorate.v1.EndSessionResponse.header:type_name -> quorate.v1.ResponseHeader
-	1,  // 13: quorate.v1.SessionService.OpenSession:input_type -> quorate.v1.OpenSessionRequest
-	3,  // 14: quorate.v1.SessionService.KeepAlive:input_type -> quorate.v1.KeepAliveRequest
-	5,  // 15: quorate.v1.SessionService.GetSession:input_type -> quorate.v1.GetSessionRequest
-	7,  // 16: quorate.v1.SessionService.ListSessions:input_type -> quorate.v1.ListSessionsRequest
-	9,  // 17: quorate.v1.SessionService.CloseSession:input_type -> quorate.v1.CloseSessionRequest
-	11, // 18: quorate.v1.SessionService.EndSession:input_type -> quorate.v1.EndSessionRequest
-	2,  // 19: quorate.v1.SessionService.OpenSession:output_type -> quorate.v1.OpenSessionResponse
-	4,  // 20: quorate.v1.SessionService.KeepAlive:output_type -> quorate.v1.KeepAliveResponse
-	6,  // 21: quorate.v1.SessionService.GetSession:output_type -> quorate.v1.GetSessionResponse
-	8,  // 22: quorate.v1.SessionService.ListSessions:output_type -> quorate.v1.ListSessionsResponse
-	10, // 23: quorate.v1.SessionService.CloseSession:output_type -> quorate.v1.CloseSessionResponse
-	12, // 24: quorate.v1.SessionService.EndSession:output_type -> quorate.v1.EndSessionResponse
-	19, // [19:25] is the sub-list for method output_type
-	13, // [13:19] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	15, // 7: quorate.v1.GetSessionRequest.consistency:type_name -> quorate.v1.Consistency
+	14, // 8: quorate.v1.GetSessionResponse.header:type_name -> quorate.v1.ResponseHeader
+	0,  // 9: quorate.v1.GetSessionResponse.session:type_name -> quorate.v1.Session
+	15, // 10: quorate.v1.ListSessionsRequest.consistency:type_name -> quorate.v1.Consistency
+	14, // 11: quorate.v1.ListSessionsResponse.header:type_name -> quorate.v1.ResponseHeader
+	0,  // 12: quorate.v1.ListSessionsResponse.sessions:type_name -> quorate.v1.Session
+	14, // 13: quorate.v1.CloseSessionResponse.header:type_name -> quorate.v1.ResponseHeader
+	14, // 14: quorate.v1.EndSessionResponse.header:type_name -> quorate.v1.ResponseHeader
+	1,  // 15: quorate.v1.SessionService.OpenSession:input_type -> quorate.v1.OpenSessionRequest
+	3,  // 16: quorate.v1.SessionService.KeepAlive:input_type -> quorate.v1.KeepAliveRequest
+	5,  // 17: quorate.v1.SessionService.GetSession:input_type -> quorate.v1.GetSessionRequest
+	7,  // 18: quorate.v1.SessionService.ListSessions:input_type -> quorate.v1.ListSessionsRequest
+	9,  // 19: quorate.v1.SessionService.CloseSession:input_type -> quorate.v1.CloseSessionRequest
+	11, // 20: quorate.v1.SessionService.EndSession:input_type -> quorate.v1.EndSessionRequest
+	2,  // 21: quorate.v1.SessionService.OpenSession:output_type -> quorate.v1.OpenSessionResponse
+	4,  // 22: quorate.v1.SessionService.KeepAlive:output_type -> quorate.v1.KeepAliveResponse
+	6,  // 23: quorate.v1.SessionService.GetSession:output_type -> quorate.v1.GetSessionResponse
+	8,  // 24: quorate.v1.SessionService.ListSessions:output_type -> quorate.v1.ListSessionsResponse
+	10, // 25: quorate.v1.SessionService.CloseSession:output_type -> quorate.v1.CloseSessionResponse
+	12, // 26: quorate.v1.SessionService.EndSession:output_type -> quorate.v1.EndSessionResponse
+	21, // [21:27] is the sub-list for method output_type
+	15, // [15:21] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_session_proto_init() }
@@ -1013,6 +1036,7 @@ func file_quorate_v1_session_proto_init() {
 		return
 	}
 	file_quorate_v1_common_proto_init()
+	file_quorate_v1_name_proto_init()
 	file_quorate_v1_rights_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -57,11 +57,11 @@ type SessionServiceClient interface {
 	// session to keep alive. It fails with NOT_SERVED or STOPPING if this agent cannot serve it, and at once if the
 	// agent is in a minority: continue at another agent.
 	KeepAlive(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[KeepAliveRequest, KeepAliveResponse], error)
-	// Returns one session, as this agent knows it. Does not block. Safe to retry.
+	// Returns one session. Safe to retry.
 	//
 	// Errors: BAD_REQUEST, SESSION_UNKNOWN, SESSION_ENDED, SESSION_LOST, NOT_SERVED.
 	GetSession(ctx context.Context, in *GetSessionRequest, opts ...grpc.CallOption) (*GetSessionResponse, error)
-	// Lists the sessions that this agent knows, in the order in which they were opened. Does not block. Safe to retry.
+	// Lists the sessions, in the order in which they were opened. Safe to retry.
 	//
 	// Errors: BAD_REQUEST, BAD_PAGE_TOKEN, NOT_SERVED.
 	ListSessions(ctx context.Context, in *ListSessionsRequest, opts ...grpc.CallOption) (*ListSessionsResponse, error)
@@ -181,11 +181,11 @@ type SessionServiceServer interface {
 	// session to keep alive. It fails with NOT_SERVED or STOPPING if this agent cannot serve it, and at once if the
 	// agent is in a minority: continue at another agent.
 	KeepAlive(grpc.BidiStreamingServer[KeepAliveRequest, KeepAliveResponse]) error
-	// Returns one session, as this agent knows it. Does not block. Safe to retry.
+	// Returns one session. Safe to retry.
 	//
 	// Errors: BAD_REQUEST, SESSION_UNKNOWN, SESSION_ENDED, SESSION_LOST, NOT_SERVED.
 	GetSession(context.Context, *GetSessionRequest) (*GetSessionResponse, error)
-	// Lists the sessions that this agent knows, in the order in which they were opened. Does not block. Safe to retry.
+	// Lists the sessions, in the order in which they were opened. Safe to retry.
 	//
 	// Errors: BAD_REQUEST, BAD_PAGE_TOKEN, NOT_SERVED.
 	ListSessions(context.Context, *ListSessionsRequest) (*ListSessionsResponse, error)

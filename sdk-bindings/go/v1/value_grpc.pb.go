@@ -54,7 +54,7 @@ const (
 type ValueServiceClient interface {
 	// Returns one value. Safe to retry.
 	//
-	// Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LATEST, and at
+	// Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LOCAL only at
 	// nodes that do not vote), REVISION_COMPACTED.
 	GetValue(ctx context.Context, in *GetValueRequest, opts ...grpc.CallOption) (*GetValueResponse, error)
 	// Sets a value. Blocks until a majority of the voters has stored it on disk. Safe to retry with the same
@@ -278,7 +278,7 @@ type ValueService_WatchValuesClient = grpc.ServerStreamingClient[WatchValuesResp
 type ValueServiceServer interface {
 	// Returns one value. Safe to retry.
 	//
-	// Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LATEST, and at
+	// Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LOCAL only at
 	// nodes that do not vote), REVISION_COMPACTED.
 	GetValue(context.Context, *GetValueRequest) (*GetValueResponse, error)
 	// Sets a value. Blocks until a majority of the voters has stored it on disk. Safe to retry with the same

@@ -123,6 +123,8 @@ table! {
         outlive_agent: Option<Span> => outlive_agent,
         ticket: String => ticket,
         pacemaker_commands: bool => pacemaker_commands,
+        resource_name: String => resource_name,
+        accept_risks: Vec<Risk> => accept_risks,
         systemd: Option<TextOr<Systemd>>,
         readiness: Option<TextOr<Readiness>>,
         environment: BTreeMap<String, String>,
@@ -214,7 +216,18 @@ table! {
         interval: Option<Span> => interval,
         pre_start: Vec<String> => pre_start,
         max_lag: Option<Span> => max_lag,
+        replication: Option<Replication> => replication,
     }
+}
+
+choices! {
+    /// How the instances of a promoted role replicate.
+    enum Replication { Synchronous, Asynchronous }
+}
+
+choices! {
+    /// A harm that a definition may do.
+    enum Risk { LostWrites, SeveralPrimaries, RunsTwice, MissingStorage, FallingTokens, NodeReset, UnknownParameters }
 }
 
 choices! {

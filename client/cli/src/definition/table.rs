@@ -60,6 +60,17 @@ macro_rules! choices {
                 }
             }
         }
+
+        impl Convert<Vec<i32>> for Vec<$name> {
+            fn into_field(self) -> Result<Vec<i32>, String> {
+                self.into_iter().map(|choice| Some(choice).into_field()).collect()
+            }
+
+            fn from_field(field: &Vec<i32>, name: &str) -> Result<Self, String> {
+                let choice = |number: &i32| <Option<$name> as Convert<i32>>::from_field(number, name);
+                field.iter().filter_map(|number| choice(number).transpose()).collect()
+            }
+        }
     };
 }
 

@@ -525,17 +525,21 @@ class BackupRequest(_message.Message):
 
     DESCRIPTOR: _descriptor.Descriptor
 
+    ALLOW_STALE_FIELD_NUMBER: _builtins.int
     REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
+    allow_stale: _builtins.bool
+    """True to accept a backup that may lack confirmed changes, from an agent without quorum. `header.stale` marks it."""
     require_quorum: _builtins.bool
-    """True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so."""
+    """True to fail with STALE if the agent is cut off or has not joined, even with `allow_stale`."""
     def __init__(
         self,
         *,
+        allow_stale: _builtins.bool = ...,
         require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["require_quorum", b"require_quorum"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["allow_stale", b"allow_stale", "require_quorum", b"require_quorum"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -112,10 +112,10 @@ class AdminServiceServicer:
         """Returns a backup of the cluster database and all durable values. The stream contains a file in pieces: write them
         one after the other.
 
-        The backup has every change that was confirmed before the call, unless `header.stale` is set. A backup does not
-        disturb the cluster. Safe to retry. Errors: CLUSTER_STATE if the cluster was never formed, or if there are durable
-        values and the node does not vote (ask a voter); QUORUM_LOST at a node without a copy while it knows no leader;
-        BAD_REQUEST if the caller reads nothing for 60 s.
+        The backup has every change that was confirmed before the call. A backup does not disturb the cluster. Safe to
+        retry. Errors: STALE if the agent cannot confirm that, unless `allow_stale` is set; CLUSTER_STATE if the cluster was
+        never formed, or if there are durable values and the node does not vote (ask a voter); QUORUM_LOST at a node without
+        a copy while it knows no leader; BAD_REQUEST if the caller reads nothing for 60 s.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

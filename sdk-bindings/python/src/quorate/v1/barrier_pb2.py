@@ -25,10 +25,11 @@ _sym_db = _symbol_database.Default()
 from google.protobuf import duration_pb2 as google_dot_protobuf_dot_duration__pb2
 from quorate.v1 import common_pb2 as quorate_dot_v1_dot_common__pb2
 from quorate.v1 import membership_pb2 as quorate_dot_v1_dot_membership__pb2
+from quorate.v1 import name_pb2 as quorate_dot_v1_dot_name__pb2
 from quorate.v1 import rights_pb2 as quorate_dot_v1_dot_rights__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18quorate/v1/barrier.proto\x12\nquorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x17quorate/v1/rights.proto\"\xc7\x02\n\x0b\x42\x61rrierPlan\x12\x16\n\x05\x63ount\x18\x01 \x01(\rH\x00R\x05\x63ount\x12\x35\n\x07members\x18\x02 \x01(\x0b\x32\x19.quorate.v1.MemberPartiesH\x00R\x07members\x12\x30\n\x05group\x18\x03 \x01(\x0b\x32\x18.quorate.v1.GroupPartiesH\x00R\x05group\x12\x1b\n\tis_double\x18\x04 \x01(\x08R\x08isDouble\x12\x39\n\tdeparture\x18\x05 \x01(\x0e\x32\x1b.quorate.v1.DeparturePolicyR\tdeparture\x12\x35\n\x08\x64\x65\x61\x64line\x18\x06 \x01(\x0b\x32\x19.google.protobuf.DurationR\x08\x64\x65\x61\x64line\x12\x1d\n\nstays_open\x18\x07 \x01(\x08R\tstaysOpenB\t\n\x07parties\"\x89\x01\n\rMemberParties\x12=\n\x06labels\x18\x01 \x03(\x0b\x32%.quorate.v1.MemberParties.LabelsEntryR\x06labels\x1a\x39\n\x0bLabelsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x02\x38\x01\"8\n\x0cGroupParties\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n\x05least\x18\x02 \x01(\rR\x05least\"\xdf\x03\n\x07\x42\x61rrier\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12+\n\x04plan\x18\x02 \x01(\x0b\x32\x17.quorate.v1.BarrierPlanR\x04plan\x12\x1e\n\ngeneration\x18\x03 \x01(\x04R\ngeneration\x12\x16\n\x06inside\x18\x04 \x01(\x08R\x06inside\x12.\n\x13\x61rrived_session_ids\x18\x05 \x03(\tR\x11\x61rrivedSessionIds\x12.\n\x13leaving_session_ids\x18\x06 \x03(\tR\x11leavingSessionIds\x12\x18\n\x07missing\x18\x07 \x01(\rR\x07missing\x12#\n\rmissing_nodes\x18\x08 \x03(\tR\x0cmissingNodes\x12.\n\x13missing_session_ids\x18\t \x03(\tR\x11missingSessionIds\x12.\n\x04past\x18\n \x03(\x0b\x32\x1a.quorate.v1.PastGenerationR\x04past\x12\x12\n\x04open\x18\x0b \x01(\x08R\x04open\x12#\n\rarrived_count\x18\x0c \x01(\rR\x0c\x61rrivedCount\x12#\n\rleaving_count\x18\r \x01(\rR\x0cleavingCount\"d\n\x0ePastGeneration\x12\x1e\n\ngeneration\x18\x01 \x01(\x04R\ngeneration\x12\x1a\n\x08released\x18\x02 \x01(\x08R\x08released\x12\x16\n\x06\x62roken\x18\x03 \x01(\tR\x06\x62roken\"\xd1\x01\n\x13\x45nterBarrierRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\x12\x12\n\x04path\x18\x02 \x01(\tR\x04path\x12+\n\x04plan\x18\x03 \x01(\x0b\x32\x17.quorate.v1.BarrierPlanR\x04plan\x12\x1d\n\nrequest_id\x18\x04 \x01(\tR\trequestId\x12 \n\x0bparticipant\x18\x05 \x01(\tR\x0bparticipant\x12\x1e\n\ngeneration\x18\x06 \x01(\x04R\ngeneration\"j\n\x14\x45nterBarrierResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1e\n\ngeneration\x18\x02 \x01(\x04R\ngeneration\"s\n\x13\x41waitBarrierRequest\x12\x35\n\x05\x65nter\x18\x01 \x01(\x0b\x32\x1f.quorate.v1.EnterBarrierRequestR\x05\x65nter\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"\xbe\x01\n\x14\x41waitBarrierResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x32\n\x08\x62ookmark\x18\x02 \x01(\x0b\x32\x14.quorate.v1.BookmarkH\x00R\x08\x62ookmark\x12\x33\n\x06passed\x18\x03 \x01(\x0b\x32\x19.quorate.v1.BarrierPassedH\x00R\x06passedB\t\n\x07message\"/\n\rBarrierPassed\x12\x1e\n\ngeneration\x18\x01 \x01(\x04R\ngeneration\"b\n\x13LeaveBarrierRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\x12\x12\n\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n\nrequest_id\x18\x03 \x01(\tR\trequestId\"j\n\x14LeaveBarrierResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1e\n\ngeneration\x18\x02 \x01(\x04R\ngeneration\"N\n\x11GetBarrierRequest\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"w\n\x12GetBarrierResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12-\n\x07\x62\x61rrier\x18\x02 \x01(\x0b\x32\x13.quorate.v1.BarrierR\x07\x62\x61rrier\"\x90\x01\n\x13ListBarriersRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1b\n\tpage_size\x18\x02 \x01(\rR\x08pageSize\x12\x1d\n\npage_token\x18\x03 \x01(\tR\tpageToken\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"\xa3\x01\n\x14ListBarriersResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12/\n\x08\x62\x61rriers\x18\x02 \x03(\x0b\x32\x13.quorate.v1.BarrierR\x08\x62\x61rriers\x12&\n\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"P\n\x13WatchBarrierRequest\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"\xf2\x01\n\x14WatchBarrierResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12/\n\x07\x62\x61rrier\x18\x02 \x01(\x0b\x32\x13.quorate.v1.BarrierH\x00R\x07\x62\x61rrier\x12\x36\n\nno_barrier\x18\x03 \x01(\x0b\x32\x15.quorate.v1.NoBarrierH\x00R\tnoBarrier\x12\x32\n\x08\x62ookmark\x18\x04 \x01(\x0b\x32\x14.quorate.v1.BookmarkH\x00R\x08\x62ookmarkB\t\n\x07message\"\x0b\n\tNoBarrier\"z\n\x13\x41\x62ortBarrierRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\x12\x12\n\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n\x06reason\x18\x03 \x01(\tR\x06reason\x12\x1d\n\nrequest_id\x18\x04 \x01(\tR\trequestId\"j\n\x14\x41\x62ortBarrierResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1e\n\ngeneration\x18\x02 \x01(\x04R\ngeneration*\x87\x01\n\x0f\x44\x65parturePolicy\x12 \n\x1c\x44\x45PARTURE_POLICY_UNSPECIFIED\x10\x00\x12\x1a\n\x16\x44\x45PARTURE_POLICY_ABORT\x10\x01\x12\x19\n\x15\x44\x45PARTURE_POLICY_WAIT\x10\x02\x12\x1b\n\x17\x44\x45PARTURE_POLICY_SHRINK\x10\x03\x32\xfd\x04\n\x0e\x42\x61rrierService\x12W\n\x0c\x45nterBarrier\x12\x1f.quorate.v1.EnterBarrierRequest\x1a .quorate.v1.EnterBarrierResponse\"\x04\xe8\xe0\x18\x04\x12Y\n\x0c\x41waitBarrier\x12\x1f.quorate.v1.AwaitBarrierRequest\x1a .quorate.v1.AwaitBarrierResponse\"\x04\xe8\xe0\x18\x04\x30\x01\x12W\n\x0cLeaveBarrier\x12\x1f.quorate.v1.LeaveBarrierRequest\x1a .quorate.v1.LeaveBarrierResponse\"\x04\xe8\xe0\x18\x02\x12Q\n\nGetBarrier\x12\x1d.quorate.v1.GetBarrierRequest\x1a\x1e.quorate.v1.GetBarrierResponse\"\x04\xe8\xe0\x18\x03\x12W\n\x0cListBarriers\x12\x1f.quorate.v1.ListBarriersRequest\x1a .quorate.v1.ListBarriersResponse\"\x04\xe8\xe0\x18\x03\x12Y\n\x0cWatchBarrier\x12\x1f.quorate.v1.WatchBarrierRequest\x1a .quorate.v1.WatchBarrierResponse\"\x04\xe8\xe0\x18\x03\x30\x01\x12W\n\x0c\x41\x62ortBarrier\x12\x1f.quorate.v1.AbortBarrierRequest\x1a .quorate.v1.AbortBarrierResponse\"\x04\xe8\xe0\x18\x04\x42\x7f\n\rio.quorate.v1B\x0c\x42\x61rrierProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xea\x02\x0bQuorate::V1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18quorate/v1/barrier.proto\x12\nquorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\xc7\x02\n\x0b\x42\x61rrierPlan\x12\x16\n\x05\x63ount\x18\x01 \x01(\rH\x00R\x05\x63ount\x12\x35\n\x07members\x18\x02 \x01(\x0b\x32\x19.quorate.v1.MemberPartiesH\x00R\x07members\x12\x30\n\x05group\x18\x03 \x01(\x0b\x32\x18.quorate.v1.GroupPartiesH\x00R\x05group\x12\x1b\n\tis_double\x18\x04 \x01(\x08R\x08isDouble\x12\x39\n\tdeparture\x18\x05 \x01(\x0e\x32\x1b.quorate.v1.DeparturePolicyR\tdeparture\x12\x35\n\x08\x64\x65\x61\x64line\x18\x06 \x01(\x0b\x32\x19.google.protobuf.DurationR\x08\x64\x65\x61\x64line\x12\x1d\n\nstays_open\x18\x07 \x01(\x08R\tstaysOpenB\t\n\x07parties\"\x89\x01\n\rMemberParties\x12=\n\x06labels\x18\x01 \x03(\x0b\x32%.quorate.v1.MemberParties.LabelsEntryR\x06labels\x1a\x39\n\x0bLabelsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x02\x38\x01\"8\n\x0cGroupParties\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n\x05least\x18\x02 \x01(\rR\x05least\"\xdf\x03\n\x07\x42\x61rrier\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12+\n\x04plan\x18\x02 \x01(\x0b\x32\x17.quorate.v1.BarrierPlanR\x04plan\x12\x1e\n\ngeneration\x18\x03 \x01(\x04R\ngeneration\x12\x16\n\x06inside\x18\x04 \x01(\x08R\x06inside\x12.\n\x13\x61rrived_session_ids\x18\x05 \x03(\tR\x11\x61rrivedSessionIds\x12.\n\x13leaving_session_ids\x18\x06 \x03(\tR\x11leavingSessionIds\x12\x18\n\x07missing\x18\x07 \x01(\rR\x07missing\x12#\n\rmissing_nodes\x18\x08 \x03(\tR\x0cmissingNodes\x12.\n\x13missing_session_ids\x18\t \x03(\tR\x11missingSessionIds\x12.\n\x04past\x18\n \x03(\x0b\x32\x1a.quorate.v1.PastGenerationR\x04past\x12\x12\n\x04open\x18\x0b \x01(\x08R\x04open\x12#\n\rarrived_count\x18\x0c \x01(\rR\x0c\x61rrivedCount\x12#\n\rleaving_count\x18\r \x01(\rR\x0cleavingCount\"d\n\x0ePastGeneration\x12\x1e\n\ngeneration\x18\x01 \x01(\x04R\ngeneration\x12\x1a\n\x08released\x18\x02 \x01(\x08R\x08released\x12\x16\n\x06\x62roken\x18\x03 \x01(\tR\x06\x62roken\"\xd1\x01\n\x13\x45nterBarrierRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\x12\x12\n\x04path\x18\x02 \x01(\tR\x04path\x12+\n\x04plan\x18\x03 \x01(\x0b\x32\x17.quorate.v1.BarrierPlanR\x04plan\x12\x1d\n\nrequest_id\x18\x04 \x01(\tR\trequestId\x12 \n\x0bparticipant\x18\x05 \x01(\tR\x0bparticipant\x12\x1e\n\ngeneration\x18\x06 \x01(\x04R\ngeneration\"j\n\x14\x45nterBarrierResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1e\n\ngeneration\x18\x02 \x01(\x04R\ngeneration\"s\n\x13\x41waitBarrierRequest\x12\x35\n\x05\x65nter\x18\x01 \x01(\x0b\x32\x1f.quorate.v1.EnterBarrierRequestR\x05\x65nter\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"\xbe\x01\n\x14\x41waitBarrierResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x32\n\x08\x62ookmark\x18\x02 \x01(\x0b\x32\x14.quorate.v1.BookmarkH\x00R\x08\x62ookmark\x12\x33\n\x06passed\x18\x03 \x01(\x0b\x32\x19.quorate.v1.BarrierPassedH\x00R\x06passedB\t\n\x07message\"/\n\rBarrierPassed\x12\x1e\n\ngeneration\x18\x01 \x01(\x04R\ngeneration\"b\n\x13LeaveBarrierRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\x12\x12\n\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n\nrequest_id\x18\x03 \x01(\tR\trequestId\"j\n\x14LeaveBarrierResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1e\n\ngeneration\x18\x02 \x01(\x04R\ngeneration\"\x89\x01\n\x11GetBarrierRequest\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12\x39\n\x0b\x63onsistency\x18\x02 \x01(\x0e\x32\x17.quorate.v1.ConsistencyR\x0b\x63onsistency\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"w\n\x12GetBarrierResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12-\n\x07\x62\x61rrier\x18\x02 \x01(\x0b\x32\x13.quorate.v1.BarrierR\x07\x62\x61rrier\"\xcb\x01\n\x13ListBarriersRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1b\n\tpage_size\x18\x02 \x01(\rR\x08pageSize\x12\x1d\n\npage_token\x18\x03 \x01(\tR\tpageToken\x12\x39\n\x0b\x63onsistency\x18\x04 \x01(\x0e\x32\x17.quorate.v1.ConsistencyR\x0b\x63onsistency\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"\xa3\x01\n\x14ListBarriersResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12/\n\x08\x62\x61rriers\x18\x02 \x03(\x0b\x32\x13.quorate.v1.BarrierR\x08\x62\x61rriers\x12&\n\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"P\n\x13WatchBarrierRequest\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"\xf2\x01\n\x14WatchBarrierResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12/\n\x07\x62\x61rrier\x18\x02 \x01(\x0b\x32\x13.quorate.v1.BarrierH\x00R\x07\x62\x61rrier\x12\x36\n\nno_barrier\x18\x03 \x01(\x0b\x32\x15.quorate.v1.NoBarrierH\x00R\tnoBarrier\x12\x32\n\x08\x62ookmark\x18\x04 \x01(\x0b\x32\x14.quorate.v1.BookmarkH\x00R\x08\x62ookmarkB\t\n\x07message\"\x0b\n\tNoBarrier\"\xb6\x01\n\x13\x41\x62ortBarrierRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\x12\x12\n\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n\x06reason\x18\x03 \x01(\tR\x06reason\x12\x1d\n\nrequest_id\x18\x04 \x01(\tR\trequestId\x12:\n\x0brequest_age\x18\x0e \x01(\x0b\x32\x19.google.protobuf.DurationR\nrequestAge\"j\n\x14\x41\x62ortBarrierResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1e\n\ngeneration\x18\x02 \x01(\x04R\ngeneration*\x87\x01\n\x0f\x44\x65parturePolicy\x12 \n\x1c\x44\x45PARTURE_POLICY_UNSPECIFIED\x10\x00\x12\x1a\n\x16\x44\x45PARTURE_POLICY_ABORT\x10\x01\x12\x19\n\x15\x44\x45PARTURE_POLICY_WAIT\x10\x02\x12\x1b\n\x17\x44\x45PARTURE_POLICY_SHRINK\x10\x03\x32\xfd\x04\n\x0e\x42\x61rrierService\x12W\n\x0c\x45nterBarrier\x12\x1f.quorate.v1.EnterBarrierRequest\x1a .quorate.v1.EnterBarrierResponse\"\x04\xe8\xe0\x18\x04\x12Y\n\x0c\x41waitBarrier\x12\x1f.quorate.v1.AwaitBarrierRequest\x1a .quorate.v1.AwaitBarrierResponse\"\x04\xe8\xe0\x18\x04\x30\x01\x12W\n\x0cLeaveBarrier\x12\x1f.quorate.v1.LeaveBarrierRequest\x1a .quorate.v1.LeaveBarrierResponse\"\x04\xe8\xe0\x18\x02\x12Q\n\nGetBarrier\x12\x1d.quorate.v1.GetBarrierRequest\x1a\x1e.quorate.v1.GetBarrierResponse\"\x04\xe8\xe0\x18\x03\x12W\n\x0cListBarriers\x12\x1f.quorate.v1.ListBarriersRequest\x1a .quorate.v1.ListBarriersResponse\"\x04\xe8\xe0\x18\x03\x12Y\n\x0cWatchBarrier\x12\x1f.quorate.v1.WatchBarrierRequest\x1a .quorate.v1.WatchBarrierResponse\"\x04\xe8\xe0\x18\x03\x30\x01\x12W\n\x0c\x41\x62ortBarrier\x12\x1f.quorate.v1.AbortBarrierRequest\x1a .quorate.v1.AbortBarrierResponse\"\x04\xe8\xe0\x18\x04\x42\x7f\n\rio.quorate.v1B\x0c\x42\x61rrierProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xea\x02\x0bQuorate::V1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -52,52 +53,52 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_BARRIERSERVICE'].methods_by_name['WatchBarrier']._serialized_options = b'\350\340\030\003'
   _globals['_BARRIERSERVICE'].methods_by_name['AbortBarrier']._loaded_options = None
   _globals['_BARRIERSERVICE'].methods_by_name['AbortBarrier']._serialized_options = b'\350\340\030\004'
-  _globals['_DEPARTUREPOLICY']._serialized_start=3237
-  _globals['_DEPARTUREPOLICY']._serialized_end=3372
-  _globals['_BARRIERPLAN']._serialized_start=152
-  _globals['_BARRIERPLAN']._serialized_end=479
-  _globals['_MEMBERPARTIES']._serialized_start=482
-  _globals['_MEMBERPARTIES']._serialized_end=619
-  _globals['_MEMBERPARTIES_LABELSENTRY']._serialized_start=562
-  _globals['_MEMBERPARTIES_LABELSENTRY']._serialized_end=619
-  _globals['_GROUPPARTIES']._serialized_start=621
-  _globals['_GROUPPARTIES']._serialized_end=677
-  _globals['_BARRIER']._serialized_start=680
-  _globals['_BARRIER']._serialized_end=1159
-  _globals['_PASTGENERATION']._serialized_start=1161
-  _globals['_PASTGENERATION']._serialized_end=1261
-  _globals['_ENTERBARRIERREQUEST']._serialized_start=1264
-  _globals['_ENTERBARRIERREQUEST']._serialized_end=1473
-  _globals['_ENTERBARRIERRESPONSE']._serialized_start=1475
-  _globals['_ENTERBARRIERRESPONSE']._serialized_end=1581
-  _globals['_AWAITBARRIERREQUEST']._serialized_start=1583
-  _globals['_AWAITBARRIERREQUEST']._serialized_end=1698
-  _globals['_AWAITBARRIERRESPONSE']._serialized_start=1701
-  _globals['_AWAITBARRIERRESPONSE']._serialized_end=1891
-  _globals['_BARRIERPASSED']._serialized_start=1893
-  _globals['_BARRIERPASSED']._serialized_end=1940
-  _globals['_LEAVEBARRIERREQUEST']._serialized_start=1942
-  _globals['_LEAVEBARRIERREQUEST']._serialized_end=2040
-  _globals['_LEAVEBARRIERRESPONSE']._serialized_start=2042
-  _globals['_LEAVEBARRIERRESPONSE']._serialized_end=2148
-  _globals['_GETBARRIERREQUEST']._serialized_start=2150
-  _globals['_GETBARRIERREQUEST']._serialized_end=2228
-  _globals['_GETBARRIERRESPONSE']._serialized_start=2230
-  _globals['_GETBARRIERRESPONSE']._serialized_end=2349
-  _globals['_LISTBARRIERSREQUEST']._serialized_start=2352
-  _globals['_LISTBARRIERSREQUEST']._serialized_end=2496
-  _globals['_LISTBARRIERSRESPONSE']._serialized_start=2499
-  _globals['_LISTBARRIERSRESPONSE']._serialized_end=2662
-  _globals['_WATCHBARRIERREQUEST']._serialized_start=2664
-  _globals['_WATCHBARRIERREQUEST']._serialized_end=2744
-  _globals['_WATCHBARRIERRESPONSE']._serialized_start=2747
-  _globals['_WATCHBARRIERRESPONSE']._serialized_end=2989
-  _globals['_NOBARRIER']._serialized_start=2991
-  _globals['_NOBARRIER']._serialized_end=3002
-  _globals['_ABORTBARRIERREQUEST']._serialized_start=3004
-  _globals['_ABORTBARRIERREQUEST']._serialized_end=3126
-  _globals['_ABORTBARRIERRESPONSE']._serialized_start=3128
-  _globals['_ABORTBARRIERRESPONSE']._serialized_end=3234
-  _globals['_BARRIERSERVICE']._serialized_start=3375
-  _globals['_BARRIERSERVICE']._serialized_end=4012
+  _globals['_DEPARTUREPOLICY']._serialized_start=3440
+  _globals['_DEPARTUREPOLICY']._serialized_end=3575
+  _globals['_BARRIERPLAN']._serialized_start=175
+  _globals['_BARRIERPLAN']._serialized_end=502
+  _globals['_MEMBERPARTIES']._serialized_start=505
+  _globals['_MEMBERPARTIES']._serialized_end=642
+  _globals['_MEMBERPARTIES_LABELSENTRY']._serialized_start=585
+  _globals['_MEMBERPARTIES_LABELSENTRY']._serialized_end=642
+  _globals['_GROUPPARTIES']._serialized_start=644
+  _globals['_GROUPPARTIES']._serialized_end=700
+  _globals['_BARRIER']._serialized_start=703
+  _globals['_BARRIER']._serialized_end=1182
+  _globals['_PASTGENERATION']._serialized_start=1184
+  _globals['_PASTGENERATION']._serialized_end=1284
+  _globals['_ENTERBARRIERREQUEST']._serialized_start=1287
+  _globals['_ENTERBARRIERREQUEST']._serialized_end=1496
+  _globals['_ENTERBARRIERRESPONSE']._serialized_start=1498
+  _globals['_ENTERBARRIERRESPONSE']._serialized_end=1604
+  _globals['_AWAITBARRIERREQUEST']._serialized_start=1606
+  _globals['_AWAITBARRIERREQUEST']._serialized_end=1721
+  _globals['_AWAITBARRIERRESPONSE']._serialized_start=1724
+  _globals['_AWAITBARRIERRESPONSE']._serialized_end=1914
+  _globals['_BARRIERPASSED']._serialized_start=1916
+  _globals['_BARRIERPASSED']._serialized_end=1963
+  _globals['_LEAVEBARRIERREQUEST']._serialized_start=1965
+  _globals['_LEAVEBARRIERREQUEST']._serialized_end=2063
+  _globals['_LEAVEBARRIERRESPONSE']._serialized_start=2065
+  _globals['_LEAVEBARRIERRESPONSE']._serialized_end=2171
+  _globals['_GETBARRIERREQUEST']._serialized_start=2174
+  _globals['_GETBARRIERREQUEST']._serialized_end=2311
+  _globals['_GETBARRIERRESPONSE']._serialized_start=2313
+  _globals['_GETBARRIERRESPONSE']._serialized_end=2432
+  _globals['_LISTBARRIERSREQUEST']._serialized_start=2435
+  _globals['_LISTBARRIERSREQUEST']._serialized_end=2638
+  _globals['_LISTBARRIERSRESPONSE']._serialized_start=2641
+  _globals['_LISTBARRIERSRESPONSE']._serialized_end=2804
+  _globals['_WATCHBARRIERREQUEST']._serialized_start=2806
+  _globals['_WATCHBARRIERREQUEST']._serialized_end=2886
+  _globals['_WATCHBARRIERRESPONSE']._serialized_start=2889
+  _globals['_WATCHBARRIERRESPONSE']._serialized_end=3131
+  _globals['_NOBARRIER']._serialized_start=3133
+  _globals['_NOBARRIER']._serialized_end=3144
+  _globals['_ABORTBARRIERREQUEST']._serialized_start=3147
+  _globals['_ABORTBARRIERREQUEST']._serialized_end=3329
+  _globals['_ABORTBARRIERRESPONSE']._serialized_start=3331
+  _globals['_ABORTBARRIERRESPONSE']._serialized_end=3437
+  _globals['_BARRIERSERVICE']._serialized_start=3578
+  _globals['_BARRIERSERVICE']._serialized_end=4215
 # @@protoc_insertion_point(module_scope)

@@ -11,6 +11,7 @@ from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from quorate.v1 import common_pb2 as _common_pb2
 from quorate.v1 import membership_pb2 as _membership_pb2
+from quorate.v1 import name_pb2 as _name_pb2
 import builtins as _builtins
 import sys
 import typing as _typing
@@ -522,20 +523,24 @@ class GetBarrierRequest(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 
     PATH_FIELD_NUMBER: _builtins.int
+    CONSISTENCY_FIELD_NUMBER: _builtins.int
     REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
     path: _builtins.str
     """Path of the barrier."""
+    consistency: _name_pb2.Consistency.ValueType
+    """Required consistency of the response."""
     require_quorum: _builtins.bool
     """True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so."""
     def __init__(
         self,
         *,
         path: _builtins.str = ...,
+        consistency: _name_pb2.Consistency.ValueType = ...,
         require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["path", b"path", "require_quorum", b"require_quorum"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["consistency", b"consistency", "path", b"path", "require_quorum", b"require_quorum"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -580,6 +585,7 @@ class ListBarriersRequest(_message.Message):
     PREFIX_FIELD_NUMBER: _builtins.int
     PAGE_SIZE_FIELD_NUMBER: _builtins.int
     PAGE_TOKEN_FIELD_NUMBER: _builtins.int
+    CONSISTENCY_FIELD_NUMBER: _builtins.int
     REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
     prefix: _builtins.str
     """Path prefix; empty matches all paths."""
@@ -587,6 +593,8 @@ class ListBarriersRequest(_message.Message):
     """Maximum number of barriers in a page: 1 to 1,000. 0 means 100."""
     page_token: _builtins.str
     """`next_page_token` of the previous page; empty for the first page."""
+    consistency: _name_pb2.Consistency.ValueType
+    """Required consistency of the response."""
     require_quorum: _builtins.bool
     """True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so."""
     def __init__(
@@ -595,11 +603,12 @@ class ListBarriersRequest(_message.Message):
         prefix: _builtins.str = ...,
         page_size: _builtins.int = ...,
         page_token: _builtins.str = ...,
+        consistency: _name_pb2.Consistency.ValueType = ...,
         require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["page_size", b"page_size", "page_token", b"page_token", "prefix", b"prefix", "require_quorum", b"require_quorum"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["consistency", b"consistency", "page_size", b"page_size", "page_token", b"page_token", "prefix", b"prefix", "require_quorum", b"require_quorum"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -738,6 +747,7 @@ class AbortBarrierRequest(_message.Message):
     PATH_FIELD_NUMBER: _builtins.int
     REASON_FIELD_NUMBER: _builtins.int
     REQUEST_ID_FIELD_NUMBER: _builtins.int
+    REQUEST_AGE_FIELD_NUMBER: _builtins.int
     session: _builtins.str
     """Secret of the session, as returned by OpenSession."""
     path: _builtins.str
@@ -746,6 +756,12 @@ class AbortBarrierRequest(_message.Message):
     """Human-readable reason: at most 128 bytes."""
     request_id: _builtins.str
     """Idempotency key: at most 128 bytes. Retry with the same key; use a new key for each new request."""
+    @_builtins.property
+    def request_age(self) -> _duration_pb2.Duration:
+        """For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+        repeats the first response, or fails with REQUEST_FORGOTTEN.
+        """
+
     def __init__(
         self,
         *,
@@ -753,10 +769,11 @@ class AbortBarrierRequest(_message.Message):
         path: _builtins.str = ...,
         reason: _builtins.str = ...,
         request_id: _builtins.str = ...,
+        request_age: _duration_pb2.Duration | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["request_age", b"request_age"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["path", b"path", "reason", b"reason", "request_id", b"request_id", "session", b"session"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["path", b"path", "reason", b"reason", "request_age", b"request_age", "request_id", b"request_id", "session", b"session"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

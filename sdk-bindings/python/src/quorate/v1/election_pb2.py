@@ -29,7 +29,7 @@ from quorate.v1 import name_pb2 as quorate_dot_v1_dot_name__pb2
 from quorate.v1 import rights_pb2 as quorate_dot_v1_dot_rights__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x19quorate/v1/election.proto\x12\nquorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\xa5\x01\n\x0f\x43\x61mpaignRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\x12\x12\n\x04path\x18\x02 \x01(\tR\x04path\x12\x14\n\x05value\x18\x03 \x01(\x0cR\x05value\x12/\n\x05\x64\x65lay\x18\x04 \x01(\x0b\x32\x19.google.protobuf.DurationR\x05\x64\x65lay\x12\x1d\n\nrequest_id\x18\x05 \x01(\tR\trequestId\"o\n\x10\x43\x61mpaignResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\'\n\x05token\x18\x02 \x01(\x0b\x32\x11.quorate.v1.TokenR\x05token\"t\n\x0fProclaimRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\x12\x12\n\x04path\x18\x02 \x01(\tR\x04path\x12\x14\n\x05value\x18\x03 \x01(\x0cR\x05value\x12\x1d\n\nrequest_id\x18\x04 \x01(\tR\trequestId\"F\n\x10ProclaimResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\"\\\n\rResignRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\x12\x12\n\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n\nrequest_id\x18\x03 \x01(\tR\trequestId\"D\n\x0eResignResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\"\x88\x01\n\x10GetLeaderRequest\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12\x39\n\x0b\x63onsistency\x18\x02 \x01(\x0e\x32\x17.quorate.v1.ConsistencyR\x0b\x63onsistency\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"t\n\x11GetLeaderResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12+\n\x06leader\x18\x02 \x01(\x0b\x32\x13.quorate.v1.BindingR\x06leader\"Q\n\x14ObserveLeaderRequest\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"\xee\x01\n\x15ObserveLeaderResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12-\n\x06leader\x18\x02 \x01(\x0b\x32\x13.quorate.v1.BindingH\x00R\x06leader\x12\x33\n\tno_leader\x18\x03 \x01(\x0b\x32\x14.quorate.v1.NoLeaderH\x00R\x08noLeader\x12\x32\n\x08\x62ookmark\x18\x04 \x01(\x0b\x32\x14.quorate.v1.BookmarkH\x00R\x08\x62ookmarkB\t\n\x07message\"\n\n\x08NoLeader2\xa0\x03\n\x0f\x45lectionService\x12K\n\x08\x43\x61mpaign\x12\x1b.quorate.v1.CampaignRequest\x1a\x1c.quorate.v1.CampaignResponse\"\x04\xe8\xe0\x18\x04\x12K\n\x08Proclaim\x12\x1b.quorate.v1.ProclaimRequest\x1a\x1c.quorate.v1.ProclaimResponse\"\x04\xe8\xe0\x18\x04\x12\x45\n\x06Resign\x12\x19.quorate.v1.ResignRequest\x1a\x1a.quorate.v1.ResignResponse\"\x04\xe8\xe0\x18\x02\x12N\n\tGetLeader\x12\x1c.quorate.v1.GetLeaderRequest\x1a\x1d.quorate.v1.GetLeaderResponse\"\x04\xe8\xe0\x18\x03\x12\\\n\rObserveLeader\x12 .quorate.v1.ObserveLeaderRequest\x1a!.quorate.v1.ObserveLeaderResponse\"\x04\xe8\xe0\x18\x03\x30\x01\x42\x80\x01\n\rio.quorate.v1B\rElectionProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xea\x02\x0bQuorate::V1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x19quorate/v1/election.proto\x12\nquorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\xa5\x01\n\x0f\x43\x61mpaignRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\x12\x12\n\x04path\x18\x02 \x01(\tR\x04path\x12\x14\n\x05value\x18\x03 \x01(\x0cR\x05value\x12/\n\x05\x64\x65lay\x18\x04 \x01(\x0b\x32\x19.google.protobuf.DurationR\x05\x64\x65lay\x12\x1d\n\nrequest_id\x18\x05 \x01(\tR\trequestId\"o\n\x10\x43\x61mpaignResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\'\n\x05token\x18\x02 \x01(\x0b\x32\x11.quorate.v1.TokenR\x05token\"\xb0\x01\n\x0fProclaimRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\x12\x12\n\x04path\x18\x02 \x01(\tR\x04path\x12\x14\n\x05value\x18\x03 \x01(\x0cR\x05value\x12\x1d\n\nrequest_id\x18\x04 \x01(\tR\trequestId\x12:\n\x0brequest_age\x18\x0e \x01(\x0b\x32\x19.google.protobuf.DurationR\nrequestAge\"F\n\x10ProclaimResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\"\x98\x01\n\rResignRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\x12\x12\n\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n\nrequest_id\x18\x03 \x01(\tR\trequestId\x12:\n\x0brequest_age\x18\x0e \x01(\x0b\x32\x19.google.protobuf.DurationR\nrequestAge\"D\n\x0eResignResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\"\x88\x01\n\x10GetLeaderRequest\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12\x39\n\x0b\x63onsistency\x18\x02 \x01(\x0e\x32\x17.quorate.v1.ConsistencyR\x0b\x63onsistency\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"t\n\x11GetLeaderResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12+\n\x06leader\x18\x02 \x01(\x0b\x32\x13.quorate.v1.BindingR\x06leader\"Q\n\x14ObserveLeaderRequest\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"\xee\x01\n\x15ObserveLeaderResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12-\n\x06leader\x18\x02 \x01(\x0b\x32\x13.quorate.v1.BindingH\x00R\x06leader\x12\x33\n\tno_leader\x18\x03 \x01(\x0b\x32\x14.quorate.v1.NoLeaderH\x00R\x08noLeader\x12\x32\n\x08\x62ookmark\x18\x04 \x01(\x0b\x32\x14.quorate.v1.BookmarkH\x00R\x08\x62ookmarkB\t\n\x07message\"\n\n\x08NoLeader2\xa0\x03\n\x0f\x45lectionService\x12K\n\x08\x43\x61mpaign\x12\x1b.quorate.v1.CampaignRequest\x1a\x1c.quorate.v1.CampaignResponse\"\x04\xe8\xe0\x18\x04\x12K\n\x08Proclaim\x12\x1b.quorate.v1.ProclaimRequest\x1a\x1c.quorate.v1.ProclaimResponse\"\x04\xe8\xe0\x18\x04\x12\x45\n\x06Resign\x12\x19.quorate.v1.ResignRequest\x1a\x1a.quorate.v1.ResignResponse\"\x04\xe8\xe0\x18\x02\x12N\n\tGetLeader\x12\x1c.quorate.v1.GetLeaderRequest\x1a\x1d.quorate.v1.GetLeaderResponse\"\x04\xe8\xe0\x18\x03\x12\\\n\rObserveLeader\x12 .quorate.v1.ObserveLeaderRequest\x1a!.quorate.v1.ObserveLeaderResponse\"\x04\xe8\xe0\x18\x03\x30\x01\x42\x80\x01\n\rio.quorate.v1B\rElectionProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xea\x02\x0bQuorate::V1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -51,24 +51,24 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_CAMPAIGNREQUEST']._serialized_end=341
   _globals['_CAMPAIGNRESPONSE']._serialized_start=343
   _globals['_CAMPAIGNRESPONSE']._serialized_end=454
-  _globals['_PROCLAIMREQUEST']._serialized_start=456
-  _globals['_PROCLAIMREQUEST']._serialized_end=572
-  _globals['_PROCLAIMRESPONSE']._serialized_start=574
-  _globals['_PROCLAIMRESPONSE']._serialized_end=644
-  _globals['_RESIGNREQUEST']._serialized_start=646
-  _globals['_RESIGNREQUEST']._serialized_end=738
-  _globals['_RESIGNRESPONSE']._serialized_start=740
-  _globals['_RESIGNRESPONSE']._serialized_end=808
-  _globals['_GETLEADERREQUEST']._serialized_start=811
-  _globals['_GETLEADERREQUEST']._serialized_end=947
-  _globals['_GETLEADERRESPONSE']._serialized_start=949
-  _globals['_GETLEADERRESPONSE']._serialized_end=1065
-  _globals['_OBSERVELEADERREQUEST']._serialized_start=1067
-  _globals['_OBSERVELEADERREQUEST']._serialized_end=1148
-  _globals['_OBSERVELEADERRESPONSE']._serialized_start=1151
-  _globals['_OBSERVELEADERRESPONSE']._serialized_end=1389
-  _globals['_NOLEADER']._serialized_start=1391
-  _globals['_NOLEADER']._serialized_end=1401
-  _globals['_ELECTIONSERVICE']._serialized_start=1404
-  _globals['_ELECTIONSERVICE']._serialized_end=1820
+  _globals['_PROCLAIMREQUEST']._serialized_start=457
+  _globals['_PROCLAIMREQUEST']._serialized_end=633
+  _globals['_PROCLAIMRESPONSE']._serialized_start=635
+  _globals['_PROCLAIMRESPONSE']._serialized_end=705
+  _globals['_RESIGNREQUEST']._serialized_start=708
+  _globals['_RESIGNREQUEST']._serialized_end=860
+  _globals['_RESIGNRESPONSE']._serialized_start=862
+  _globals['_RESIGNRESPONSE']._serialized_end=930
+  _globals['_GETLEADERREQUEST']._serialized_start=933
+  _globals['_GETLEADERREQUEST']._serialized_end=1069
+  _globals['_GETLEADERRESPONSE']._serialized_start=1071
+  _globals['_GETLEADERRESPONSE']._serialized_end=1187
+  _globals['_OBSERVELEADERREQUEST']._serialized_start=1189
+  _globals['_OBSERVELEADERREQUEST']._serialized_end=1270
+  _globals['_OBSERVELEADERRESPONSE']._serialized_start=1273
+  _globals['_OBSERVELEADERRESPONSE']._serialized_end=1511
+  _globals['_NOLEADER']._serialized_start=1513
+  _globals['_NOLEADER']._serialized_end=1523
+  _globals['_ELECTIONSERVICE']._serialized_start=1526
+  _globals['_ELECTIONSERVICE']._serialized_end=1942
 # @@protoc_insertion_point(module_scope)

@@ -100,6 +100,7 @@ class ProclaimRequest(_message.Message):
     PATH_FIELD_NUMBER: _builtins.int
     VALUE_FIELD_NUMBER: _builtins.int
     REQUEST_ID_FIELD_NUMBER: _builtins.int
+    REQUEST_AGE_FIELD_NUMBER: _builtins.int
     session: _builtins.str
     """Secret of the session, as returned by OpenSession."""
     path: _builtins.str
@@ -108,6 +109,12 @@ class ProclaimRequest(_message.Message):
     """New value: at most 64 KiB."""
     request_id: _builtins.str
     """Idempotency key: at most 128 bytes. Retry with the same key; use a new key for each new request."""
+    @_builtins.property
+    def request_age(self) -> _duration_pb2.Duration:
+        """For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+        repeats the first response, or fails with REQUEST_FORGOTTEN.
+        """
+
     def __init__(
         self,
         *,
@@ -115,10 +122,11 @@ class ProclaimRequest(_message.Message):
         path: _builtins.str = ...,
         value: _builtins.bytes = ...,
         request_id: _builtins.str = ...,
+        request_age: _duration_pb2.Duration | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["request_age", b"request_age"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["path", b"path", "request_id", b"request_id", "session", b"session", "value", b"value"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["path", b"path", "request_age", b"request_age", "request_id", b"request_id", "session", b"session", "value", b"value"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -157,22 +165,30 @@ class ResignRequest(_message.Message):
     SESSION_FIELD_NUMBER: _builtins.int
     PATH_FIELD_NUMBER: _builtins.int
     REQUEST_ID_FIELD_NUMBER: _builtins.int
+    REQUEST_AGE_FIELD_NUMBER: _builtins.int
     session: _builtins.str
     """Secret of the session, as returned by OpenSession."""
     path: _builtins.str
     """Path of the election."""
     request_id: _builtins.str
     """Idempotency key: at most 128 bytes. Retry with the same key; use a new key for each new request."""
+    @_builtins.property
+    def request_age(self) -> _duration_pb2.Duration:
+        """For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+        repeats the first response, or fails with REQUEST_FORGOTTEN.
+        """
+
     def __init__(
         self,
         *,
         session: _builtins.str = ...,
         path: _builtins.str = ...,
         request_id: _builtins.str = ...,
+        request_age: _duration_pb2.Duration | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["request_age", b"request_age"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["path", b"path", "request_id", b"request_id", "session", b"session"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["path", b"path", "request_age", b"request_age", "request_id", b"request_id", "session", b"session"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

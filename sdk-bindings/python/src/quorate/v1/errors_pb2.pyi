@@ -176,8 +176,8 @@ class _ErrorReasonEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_ErrorReas
     has its id. Nothing was changed.
     """
     ERROR_REASON_REQUEST_FORGOTTEN: _ErrorReason.ValueType  # 41
-    """FAILED_PRECONDITION: the retry came too late, so the cluster cannot tell whether an earlier attempt made the change.
-    The outcome is unknown. Do not retry: read the values.
+    """FAILED_PRECONDITION: the retry came too late, so the cluster has forgotten the outcome of earlier attempts. This
+    attempt has changed nothing. Do not send it again: decide from the current state, with a condition.
     """
 
 class ErrorReason(_ErrorReason, metaclass=_ErrorReasonEnumTypeWrapper):
@@ -341,7 +341,7 @@ ERROR_REASON_LEASE_NOT_FOUND: ErrorReason.ValueType  # 40
 has its id. Nothing was changed.
 """
 ERROR_REASON_REQUEST_FORGOTTEN: ErrorReason.ValueType  # 41
-"""FAILED_PRECONDITION: the retry came too late, so the cluster cannot tell whether an earlier attempt made the change.
-The outcome is unknown. Do not retry: read the values.
+"""FAILED_PRECONDITION: the retry came too late, so the cluster has forgotten the outcome of earlier attempts. This
+attempt has changed nothing. Do not send it again: decide from the current state, with a condition.
 """
 Global___ErrorReason: _TypeAlias = ErrorReason  # noqa: Y015

@@ -139,6 +139,7 @@ class ReleaseLockRequest(_message.Message):
     PATH_FIELD_NUMBER: _builtins.int
     TOKEN_FIELD_NUMBER: _builtins.int
     REQUEST_ID_FIELD_NUMBER: _builtins.int
+    REQUEST_AGE_FIELD_NUMBER: _builtins.int
     session: _builtins.str
     """Secret of the session, as returned by OpenSession."""
     path: _builtins.str
@@ -149,6 +150,12 @@ class ReleaseLockRequest(_message.Message):
     def token(self) -> _name_pb2.Token:
         """If set, releases the lock only if it was granted with this token."""
 
+    @_builtins.property
+    def request_age(self) -> _duration_pb2.Duration:
+        """For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+        repeats the first response, or fails with REQUEST_FORGOTTEN.
+        """
+
     def __init__(
         self,
         *,
@@ -156,10 +163,11 @@ class ReleaseLockRequest(_message.Message):
         path: _builtins.str = ...,
         token: _name_pb2.Token | None = ...,
         request_id: _builtins.str = ...,
+        request_age: _duration_pb2.Duration | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["token", b"token"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["request_age", b"request_age", "token", b"token"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["path", b"path", "request_id", b"request_id", "session", b"session", "token", b"token"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["path", b"path", "request_age", b"request_age", "request_id", b"request_id", "session", b"session", "token", b"token"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

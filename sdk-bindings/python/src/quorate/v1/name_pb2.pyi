@@ -85,9 +85,9 @@ class _Consistency:
 class _ConsistencyEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_Consistency.ValueType], _builtins.type):
     DESCRIPTOR: _descriptor.EnumDescriptor
     CONSISTENCY_UNSPECIFIED: _Consistency.ValueType  # 0
-    """The same as CONSISTENCY_LOCAL."""
+    """The same as CONSISTENCY_LATEST."""
     CONSISTENCY_LOCAL: _Consistency.ValueType  # 1
-    """The answering agent reads its own copy, which may be slightly out of date. This also works without quorum."""
+    """The answering agent reads its own copy, which may lack confirmed changes. This also works without quorum."""
     CONSISTENCY_LATEST: _Consistency.ValueType  # 2
     """The response includes every change that any agent confirmed before the call (a linearizable read). This needs a
     leader.
@@ -97,9 +97,9 @@ class Consistency(_Consistency, metaclass=_ConsistencyEnumTypeWrapper):
     """Consistency level of a read."""
 
 CONSISTENCY_UNSPECIFIED: Consistency.ValueType  # 0
-"""The same as CONSISTENCY_LOCAL."""
+"""The same as CONSISTENCY_LATEST."""
 CONSISTENCY_LOCAL: Consistency.ValueType  # 1
-"""The answering agent reads its own copy, which may be slightly out of date. This also works without quorum."""
+"""The answering agent reads its own copy, which may lack confirmed changes. This also works without quorum."""
 CONSISTENCY_LATEST: Consistency.ValueType  # 2
 """The response includes every change that any agent confirmed before the call (a linearizable read). This needs a
 leader.
@@ -231,6 +231,7 @@ class BindNameRequest(_message.Message):
     SHARED_FIELD_NUMBER: _builtins.int
     EXPECTED_REVISION_FIELD_NUMBER: _builtins.int
     REQUEST_ID_FIELD_NUMBER: _builtins.int
+    REQUEST_AGE_FIELD_NUMBER: _builtins.int
     session: _builtins.str
     """Secret of the session, as returned by OpenSession."""
     path: _builtins.str
@@ -245,6 +246,12 @@ class BindNameRequest(_message.Message):
     """
     request_id: _builtins.str
     """Idempotency key: at most 128 bytes. Retry with the same key; use a new key for each new request."""
+    @_builtins.property
+    def request_age(self) -> _duration_pb2.Duration:
+        """For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+        repeats the first response, or fails with REQUEST_FORGOTTEN.
+        """
+
     def __init__(
         self,
         *,
@@ -254,10 +261,11 @@ class BindNameRequest(_message.Message):
         shared: _builtins.bool = ...,
         expected_revision: _builtins.int | None = ...,
         request_id: _builtins.str = ...,
+        request_age: _duration_pb2.Duration | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["_expected_revision", b"_expected_revision", "expected_revision", b"expected_revision"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_expected_revision", b"_expected_revision", "expected_revision", b"expected_revision", "request_age", b"request_age"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["_expected_revision", b"_expected_revision", "expected_revision", b"expected_revision", "path", b"path", "request_id", b"request_id", "session", b"session", "shared", b"shared", "value", b"value"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_expected_revision", b"_expected_revision", "expected_revision", b"expected_revision", "path", b"path", "request_age", b"request_age", "request_id", b"request_id", "session", b"session", "shared", b"shared", "value", b"value"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType__expected_revision: _TypeAlias = _typing.Literal["expected_revision"]  # noqa: Y015
     _WhichOneofArgType__expected_revision: _TypeAlias = _typing.Literal["_expected_revision", b"_expected_revision"]  # noqa: Y015
@@ -309,6 +317,7 @@ class UnbindNameRequest(_message.Message):
     PATH_FIELD_NUMBER: _builtins.int
     EXPECTED_REVISION_FIELD_NUMBER: _builtins.int
     REQUEST_ID_FIELD_NUMBER: _builtins.int
+    REQUEST_AGE_FIELD_NUMBER: _builtins.int
     session: _builtins.str
     """Secret of the session, as returned by OpenSession."""
     path: _builtins.str
@@ -317,6 +326,12 @@ class UnbindNameRequest(_message.Message):
     """Removes the binding only if it was last changed at this revision."""
     request_id: _builtins.str
     """Idempotency key: at most 128 bytes. Retry with the same key; use a new key for each new request."""
+    @_builtins.property
+    def request_age(self) -> _duration_pb2.Duration:
+        """For a retry: time since the first attempt whose outcome is unknown. From a minute on, the cluster makes no change: it
+        repeats the first response, or fails with REQUEST_FORGOTTEN.
+        """
+
     def __init__(
         self,
         *,
@@ -324,10 +339,11 @@ class UnbindNameRequest(_message.Message):
         path: _builtins.str = ...,
         expected_revision: _builtins.int | None = ...,
         request_id: _builtins.str = ...,
+        request_age: _duration_pb2.Duration | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["_expected_revision", b"_expected_revision", "expected_revision", b"expected_revision"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_expected_revision", b"_expected_revision", "expected_revision", b"expected_revision", "request_age", b"request_age"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["_expected_revision", b"_expected_revision", "expected_revision", b"expected_revision", "path", b"path", "request_id", b"request_id", "session", b"session"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_expected_revision", b"_expected_revision", "expected_revision", b"expected_revision", "path", b"path", "request_age", b"request_age", "request_id", b"request_id", "session", b"session"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType__expected_revision: _TypeAlias = _typing.Literal["expected_revision"]  # noqa: Y015
     _WhichOneofArgType__expected_revision: _TypeAlias = _typing.Literal["_expected_revision", b"_expected_revision"]  # noqa: Y015

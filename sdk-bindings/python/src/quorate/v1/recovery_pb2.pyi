@@ -25,6 +25,88 @@ else:
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
+class _Replication:
+    ValueType = _typing.NewType("ValueType", _builtins.int)
+    V: _TypeAlias = ValueType  # noqa: Y015
+
+class _ReplicationEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_Replication.ValueType], _builtins.type):
+    DESCRIPTOR: _descriptor.EnumDescriptor
+    REPLICATION_UNSPECIFIED: _Replication.ValueType  # 0
+    """Unknown, so no write is given up: the role waits for the instance that was promoted last, or for a forced
+    switchover.
+    """
+    REPLICATION_SYNCHRONOUS: _Replication.ValueType  # 1
+    """The promoted instance confirms a write only when one of any `min_ready` instances has it. A failover loses nothing,
+    and needs no proof unless `fencing` says so.
+    """
+    REPLICATION_ASYNCHRONOUS: _Replication.ValueType  # 2
+    """A failover may lose the last confirmed writes. It follows when the node of the promoted instance is lost, or when
+    that instance keeps failing.
+    """
+
+class Replication(_Replication, metaclass=_ReplicationEnumTypeWrapper):
+    """How the instances of a promoted role replicate. With a `score` command and one promoted instance, a planned change
+    always waits until the successor has all data.
+    """
+
+REPLICATION_UNSPECIFIED: Replication.ValueType  # 0
+"""Unknown, so no write is given up: the role waits for the instance that was promoted last, or for a forced
+switchover.
+"""
+REPLICATION_SYNCHRONOUS: Replication.ValueType  # 1
+"""The promoted instance confirms a write only when one of any `min_ready` instances has it. A failover loses nothing,
+and needs no proof unless `fencing` says so.
+"""
+REPLICATION_ASYNCHRONOUS: Replication.ValueType  # 2
+"""A failover may lose the last confirmed writes. It follows when the node of the promoted instance is lost, or when
+that instance keeps failing.
+"""
+Global___Replication: _TypeAlias = Replication  # noqa: Y015
+
+class _Risk:
+    ValueType = _typing.NewType("ValueType", _builtins.int)
+    V: _TypeAlias = ValueType  # noqa: Y015
+
+class _RiskEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_Risk.ValueType], _builtins.type):
+    DESCRIPTOR: _descriptor.EnumDescriptor
+    RISK_UNSPECIFIED: _Risk.ValueType  # 0
+    """Unspecified, or a value that is newer than this schema."""
+    RISK_LOST_WRITES: _Risk.ValueType  # 1
+    """A change of roles can lose confirmed writes."""
+    RISK_SEVERAL_PRIMARIES: _Risk.ValueType  # 2
+    """Several instances can accept writes at once."""
+    RISK_RUNS_TWICE: _Risk.ValueType  # 3
+    """The service, or its storage, can be in use on two nodes or sites at once."""
+    RISK_MISSING_STORAGE: _Risk.ValueType  # 4
+    """The service can run without the storage that it needs."""
+    RISK_FALLING_TOKENS: _Risk.ValueType  # 5
+    """The fencing tokens of the service can fall."""
+    RISK_NODE_RESET: _Risk.ValueType  # 6
+    """A loss of quorum makes a watchdog reset the node."""
+    RISK_UNKNOWN_PARAMETERS: _Risk.ValueType  # 7
+    """The resource agent ignores a parameter, which may be mistyped."""
+
+class Risk(_Risk, metaclass=_RiskEnumTypeWrapper):
+    """A harm that a definition may do."""
+
+RISK_UNSPECIFIED: Risk.ValueType  # 0
+"""Unspecified, or a value that is newer than this schema."""
+RISK_LOST_WRITES: Risk.ValueType  # 1
+"""A change of roles can lose confirmed writes."""
+RISK_SEVERAL_PRIMARIES: Risk.ValueType  # 2
+"""Several instances can accept writes at once."""
+RISK_RUNS_TWICE: Risk.ValueType  # 3
+"""The service, or its storage, can be in use on two nodes or sites at once."""
+RISK_MISSING_STORAGE: Risk.ValueType  # 4
+"""The service can run without the storage that it needs."""
+RISK_FALLING_TOKENS: Risk.ValueType  # 5
+"""The fencing tokens of the service can fall."""
+RISK_NODE_RESET: Risk.ValueType  # 6
+"""A loss of quorum makes a watchdog reset the node."""
+RISK_UNKNOWN_PARAMETERS: Risk.ValueType  # 7
+"""The resource agent ignores a parameter, which may be mistyped."""
+Global___Risk: _TypeAlias = Risk  # noqa: Y015
+
 class _WithoutQuorum:
     ValueType = _typing.NewType("ValueType", _builtins.int)
     V: _TypeAlias = ValueType  # noqa: Y015
@@ -92,9 +174,11 @@ class _Fencing:
 class _FencingEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_Fencing.ValueType], _builtins.type):
     DESCRIPTOR: _descriptor.EnumDescriptor
     FENCING_UNSPECIFIED: _Fencing.ValueType  # 0
-    """FENCING_REQUIRED for a resource agent for storage in a cluster that has a fence device; otherwise FENCING_NONE."""
+    """A proof is needed for what outlives its processes (a resource agent or a systemd unit with a number of instances),
+    and for a promoted role. With REPLICATION_SYNCHRONOUS, only storage needs one.
+    """
     FENCING_NONE: _Fencing.ValueType  # 1
-    """Another node starts the instance after `grace` and `loss_timeout`."""
+    """Another node starts the instance after `grace` and `loss_timeout`, even if it still runs on the lost node."""
     FENCING_REQUIRED: _Fencing.ValueType  # 2
     """Another node starts it only after a proof. Not allowed with `every_member` or FAILOVER_MANUAL."""
 
@@ -102,9 +186,11 @@ class Fencing(_Fencing, metaclass=_FencingEnumTypeWrapper):
     """The need of a service for proof that the instance on a lost node has ended."""
 
 FENCING_UNSPECIFIED: Fencing.ValueType  # 0
-"""FENCING_REQUIRED for a resource agent for storage in a cluster that has a fence device; otherwise FENCING_NONE."""
+"""A proof is needed for what outlives its processes (a resource agent or a systemd unit with a number of instances),
+and for a promoted role. With REPLICATION_SYNCHRONOUS, only storage needs one.
+"""
 FENCING_NONE: Fencing.ValueType  # 1
-"""Another node starts the instance after `grace` and `loss_timeout`."""
+"""Another node starts the instance after `grace` and `loss_timeout`, even if it still runs on the lost node."""
 FENCING_REQUIRED: Fencing.ValueType  # 2
 """Another node starts it only after a proof. Not allowed with `every_member` or FAILOVER_MANUAL."""
 Global___Fencing: _TypeAlias = Fencing  # noqa: Y015
@@ -423,6 +509,8 @@ class Service(_message.Message):
     PROBE_FIELD_NUMBER: _builtins.int
     PROMOTED_FIELD_NUMBER: _builtins.int
     PACEMAKER_COMMANDS_FIELD_NUMBER: _builtins.int
+    ACCEPT_RISKS_FIELD_NUMBER: _builtins.int
+    RESOURCE_NAME_FIELD_NUMBER: _builtins.int
     name: _builtins.str
     """Name of the service: 1 to 63 characters of a-z, 0-9, '-' and '.', beginning and ending with a letter or digit."""
     description: _builtins.str
@@ -461,6 +549,10 @@ class Service(_message.Message):
     pacemaker_commands: _builtins.bool
     """True to give a resource agent stand-ins for Pacemaker's commands, such as `crm_attribute`. An agent with `promoted`
     always has them.
+    """
+    resource_name: _builtins.str
+    """Name of the resource as a resource agent sees it in OCF_RESOURCE_INSTANCE, from which it may derive names of files,
+    containers and disks: at most 128 characters of A-Z, a-z, 0-9, '_', '-' and '.'. Empty means `name`.
     """
     @_builtins.property
     def program(self) -> Global___Program:
@@ -560,6 +652,10 @@ class Service(_message.Message):
         resource agents.
         """
 
+    @_builtins.property
+    def accept_risks(self) -> _containers.RepeatedScalarFieldContainer[Global___Risk.ValueType]:
+        """Harms that this definition may do. ApplyServices refuses a definition with a risk that is not listed here."""
+
     def __init__(
         self,
         *,
@@ -597,10 +693,12 @@ class Service(_message.Message):
         probe: _builtins.bool | None = ...,
         promoted: Global___Promotion | None = ...,
         pacemaker_commands: _builtins.bool = ...,
+        accept_risks: _abc.Iterable[Global___Risk.ValueType] | None = ...,
+        resource_name: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["_probe", b"_probe", "grace", b"grace", "health", b"health", "kind", b"kind", "log", b"log", "loss_timeout", b"loss_timeout", "monitor_timeout", b"monitor_timeout", "ocf", b"ocf", "outlive_agent", b"outlive_agent", "placement", b"placement", "probe", b"probe", "program", b"program", "promoted", b"promoted", "readiness", b"readiness", "restart", b"restart", "site_group", b"site_group", "start_timeout", b"start_timeout", "stop_timeout", b"stop_timeout", "systemd", b"systemd", "task", b"task"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["_probe", b"_probe", "after", b"after", "description", b"description", "failover", b"failover", "fence_on_stop_failure", b"fence_on_stop_failure", "fencing", b"fencing", "grace", b"grace", "health", b"health", "in_transition", b"in_transition", "kind", b"kind", "level", b"level", "log", b"log", "loss_timeout", b"loss_timeout", "monitor_timeout", b"monitor_timeout", "name", b"name", "ocf", b"ocf", "outlive_agent", b"outlive_agent", "pacemaker_commands", b"pacemaker_commands", "placement", b"placement", "probe", b"probe", "program", b"program", "promoted", b"promoted", "readiness", b"readiness", "requires", b"requires", "restart", b"restart", "secrets", b"secrets", "site_group", b"site_group", "start_timeout", b"start_timeout", "stop_main_only", b"stop_main_only", "stop_signal", b"stop_signal", "stop_timeout", b"stop_timeout", "systemd", b"systemd", "task", b"task", "ticket", b"ticket", "transition_signal", b"transition_signal", "without_quorum", b"without_quorum"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_probe", b"_probe", "accept_risks", b"accept_risks", "after", b"after", "description", b"description", "failover", b"failover", "fence_on_stop_failure", b"fence_on_stop_failure", "fencing", b"fencing", "grace", b"grace", "health", b"health", "in_transition", b"in_transition", "kind", b"kind", "level", b"level", "log", b"log", "loss_timeout", b"loss_timeout", "monitor_timeout", b"monitor_timeout", "name", b"name", "ocf", b"ocf", "outlive_agent", b"outlive_agent", "pacemaker_commands", b"pacemaker_commands", "placement", b"placement", "probe", b"probe", "program", b"program", "promoted", b"promoted", "readiness", b"readiness", "requires", b"requires", "resource_name", b"resource_name", "restart", b"restart", "secrets", b"secrets", "site_group", b"site_group", "start_timeout", b"start_timeout", "stop_main_only", b"stop_main_only", "stop_signal", b"stop_signal", "stop_timeout", b"stop_timeout", "systemd", b"systemd", "task", b"task", "ticket", b"ticket", "transition_signal", b"transition_signal", "without_quorum", b"without_quorum"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType__probe: _TypeAlias = _typing.Literal["probe"]  # noqa: Y015
     _WhichOneofArgType__probe: _TypeAlias = _typing.Literal["_probe", b"_probe"]  # noqa: Y015
@@ -640,6 +738,7 @@ class Promotion(_message.Message):
     INTERVAL_FIELD_NUMBER: _builtins.int
     PRE_START_FIELD_NUMBER: _builtins.int
     MAX_LAG_FIELD_NUMBER: _builtins.int
+    REPLICATION_FIELD_NUMBER: _builtins.int
     count: _builtins.int
     """Number of promoted instances: at most the number of instances. 0 means 1."""
     min_ready: _builtins.int
@@ -647,6 +746,8 @@ class Promotion(_message.Message):
     `score`, a `count` above 1 and a fixed number of instances, one more than the unpromoted ones. With
     synchronous replication, choose it so that one of them has every confirmed write.
     """
+    replication: Global___Replication.ValueType
+    """How the instances replicate, which decides what a failover waits for."""
     @_builtins.property
     def preferred(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """Names of the nodes that win among equal scores, the best one first: at most 64."""
@@ -726,10 +827,11 @@ class Promotion(_message.Message):
         interval: _duration_pb2.Duration | None = ...,
         pre_start: _abc.Iterable[_builtins.str] | None = ...,
         max_lag: _duration_pb2.Duration | None = ...,
+        replication: Global___Replication.ValueType = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["demote_timeout", b"demote_timeout", "interval", b"interval", "max_lag", b"max_lag", "promote_timeout", b"promote_timeout"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["count", b"count", "demote", b"demote", "demote_timeout", b"demote_timeout", "follow", b"follow", "interval", b"interval", "is_promoted", b"is_promoted", "max_lag", b"max_lag", "min_ready", b"min_ready", "pre_start", b"pre_start", "preferred", b"preferred", "promote", b"promote", "promote_timeout", b"promote_timeout", "score", b"score"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["count", b"count", "demote", b"demote", "demote_timeout", b"demote_timeout", "follow", b"follow", "interval", b"interval", "is_promoted", b"is_promoted", "max_lag", b"max_lag", "min_ready", b"min_ready", "pre_start", b"pre_start", "preferred", b"preferred", "promote", b"promote", "promote_timeout", b"promote_timeout", "replication", b"replication", "score", b"score"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -1367,6 +1469,7 @@ class ApplyServicesResponse(_message.Message):
     WARNINGS_FIELD_NUMBER: _builtins.int
     RESTARTS_FIELD_NUMBER: _builtins.int
     FAILOVER_TIMES_FIELD_NUMBER: _builtins.int
+    FAILOVER_WAITS_FIELD_NUMBER: _builtins.int
     revision: _builtins.int
     """Revision of the definitions: after the change, or with `dry_run` the current one."""
     @_builtins.property
@@ -1395,6 +1498,10 @@ class ApplyServicesResponse(_message.Message):
     def failover_times(self) -> _containers.RepeatedCompositeFieldContainer[Global___FailoverTime]:
         """Failover times that are new or change. Services that wait for a proof or an operator have none."""
 
+    @_builtins.property
+    def failover_waits(self) -> _containers.RepeatedCompositeFieldContainer[Global___FailoverWait]:
+        """What a failover will wait for, for each service whose wait has no time limit and is new."""
+
     def __init__(
         self,
         *,
@@ -1405,10 +1512,11 @@ class ApplyServicesResponse(_message.Message):
         warnings: _abc.Iterable[_builtins.str] | None = ...,
         restarts: _abc.Iterable[Global___Shift] | None = ...,
         failover_times: _abc.Iterable[Global___FailoverTime] | None = ...,
+        failover_waits: _abc.Iterable[Global___FailoverWait] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["changes", b"changes", "failover_times", b"failover_times", "header", b"header", "restarts", b"restarts", "revision", b"revision", "shifts", b"shifts", "warnings", b"warnings"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["changes", b"changes", "failover_times", b"failover_times", "failover_waits", b"failover_waits", "header", b"header", "restarts", b"restarts", "revision", b"revision", "shifts", b"shifts", "warnings", b"warnings"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -1441,6 +1549,32 @@ class FailoverTime(_message.Message):
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___FailoverTime: _TypeAlias = FailoverTime  # noqa: Y015
+
+@_typing.final
+class FailoverWait(_message.Message):
+    """What the failover of a service waits for, beyond time."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    SERVICE_FIELD_NUMBER: _builtins.int
+    REASON_FIELD_NUMBER: _builtins.int
+    service: _builtins.str
+    """Name of the service or role."""
+    reason: _builtins.str
+    """Human-readable description of the wait, and of what shortens it."""
+    def __init__(
+        self,
+        *,
+        service: _builtins.str = ...,
+        reason: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["reason", b"reason", "service", b"service"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___FailoverWait: _TypeAlias = FailoverWait  # noqa: Y015
 
 @_typing.final
 class ServiceChange(_message.Message):

@@ -24,10 +24,11 @@ _sym_db = _symbol_database.Default()
 
 from google.protobuf import duration_pb2 as google_dot_protobuf_dot_duration__pb2
 from quorate.v1 import common_pb2 as quorate_dot_v1_dot_common__pb2
+from quorate.v1 import name_pb2 as quorate_dot_v1_dot_name__pb2
 from quorate.v1 import rights_pb2 as quorate_dot_v1_dot_rights__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18quorate/v1/session.proto\x12\nquorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x17quorate/v1/rights.proto\"\xef\x02\n\x07Session\x12\x1d\n\nsession_id\x18\x01 \x01(\tR\tsessionId\x12\x14\n\x05label\x18\x02 \x01(\tR\x05label\x12\x14\n\x05group\x18\x03 \x01(\tR\x05group\x12+\n\x03ttl\x18\x04 \x01(\x0b\x32\x19.google.protobuf.DurationR\x03ttl\x12\x1b\n\tnode_name\x18\x05 \x01(\tR\x08nodeName\x12-\n\x04left\x18\x06 \x01(\x0b\x32\x19.google.protobuf.DurationR\x04left\x12\x14\n\x05paths\x18\x07 \x03(\tR\x05paths\x12#\n\rbarrier_paths\x18\x08 \x03(\tR\x0c\x62\x61rrierPaths\x12\x1d\n\npath_count\x18\t \x01(\rR\tpathCount\x12,\n\x12\x62\x61rrier_path_count\x18\n \x01(\rR\x10\x62\x61rrierPathCount\x12\x18\n\x07\x61\x63\x63ount\x18\x0b \x01(\tR\x07\x61\x63\x63ount\"\xab\x01\n\x12OpenSessionRequest\x12+\n\x03ttl\x18\x01 \x01(\x0b\x32\x19.google.protobuf.DurationR\x03ttl\x12\x14\n\x05label\x18\x02 \x01(\tR\x05label\x12\x14\n\x05group\x18\x03 \x01(\tR\x05group\x12\x1d\n\nrequest_id\x18\x04 \x01(\tR\trequestId\x12\x1d\n\nprocess_id\x18\x05 \x01(\rR\tprocessId\"\xaf\x01\n\x13OpenSessionResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x18\n\x07session\x18\x02 \x01(\tR\x07session\x12\x1d\n\nsession_id\x18\x03 \x01(\tR\tsessionId\x12+\n\x03ttl\x18\x04 \x01(\x0b\x32\x19.google.protobuf.DurationR\x03ttl\",\n\x10KeepAliveRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\"\x93\x01\n\x11KeepAliveResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12+\n\x03ttl\x18\x02 \x01(\x0b\x32\x19.google.protobuf.DurationR\x03ttl\x12\x1d\n\nsession_id\x18\x03 \x01(\tR\tsessionId\"Y\n\x11GetSessionRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\tR\tsessionId\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"w\n\x12GetSessionResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12-\n\x07session\x18\x02 \x01(\x0b\x32\x13.quorate.v1.SessionR\x07session\"x\n\x13ListSessionsRequest\x12\x1b\n\tpage_size\x18\x01 \x01(\rR\x08pageSize\x12\x1d\n\npage_token\x18\x02 \x01(\tR\tpageToken\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"\xa3\x01\n\x14ListSessionsResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12/\n\x08sessions\x18\x02 \x03(\x0b\x32\x13.quorate.v1.SessionR\x08sessions\x12&\n\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"/\n\x13\x43loseSessionRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\"J\n\x14\x43loseSessionResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\"S\n\x11\x45ndSessionRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\tR\tsessionId\x12\x1f\n\x0brelease_now\x18\x02 \x01(\x08R\nreleaseNow\"H\n\x12\x45ndSessionResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header2\x92\x04\n\x0eSessionService\x12T\n\x0bOpenSession\x12\x1e.quorate.v1.OpenSessionRequest\x1a\x1f.quorate.v1.OpenSessionResponse\"\x04\xe8\xe0\x18\x04\x12R\n\tKeepAlive\x12\x1c.quorate.v1.KeepAliveRequest\x1a\x1d.quorate.v1.KeepAliveResponse\"\x04\xe8\xe0\x18\x02(\x01\x30\x01\x12Q\n\nGetSession\x12\x1d.quorate.v1.GetSessionRequest\x1a\x1e.quorate.v1.GetSessionResponse\"\x04\xe8\xe0\x18\x03\x12W\n\x0cListSessions\x12\x1f.quorate.v1.ListSessionsRequest\x1a .quorate.v1.ListSessionsResponse\"\x04\xe8\xe0\x18\x03\x12W\n\x0c\x43loseSession\x12\x1f.quorate.v1.CloseSessionRequest\x1a .quorate.v1.CloseSessionResponse\"\x04\xe8\xe0\x18\x02\x12Q\n\nEndSession\x12\x1d.quorate.v1.EndSessionRequest\x1a\x1e.quorate.v1.EndSessionResponse\"\x04\xe8\xe0\x18\x05\x42\x7f\n\rio.quorate.v1B\x0cSessionProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xea\x02\x0bQuorate::V1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18quorate/v1/session.proto\x12\nquorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\xef\x02\n\x07Session\x12\x1d\n\nsession_id\x18\x01 \x01(\tR\tsessionId\x12\x14\n\x05label\x18\x02 \x01(\tR\x05label\x12\x14\n\x05group\x18\x03 \x01(\tR\x05group\x12+\n\x03ttl\x18\x04 \x01(\x0b\x32\x19.google.protobuf.DurationR\x03ttl\x12\x1b\n\tnode_name\x18\x05 \x01(\tR\x08nodeName\x12-\n\x04left\x18\x06 \x01(\x0b\x32\x19.google.protobuf.DurationR\x04left\x12\x14\n\x05paths\x18\x07 \x03(\tR\x05paths\x12#\n\rbarrier_paths\x18\x08 \x03(\tR\x0c\x62\x61rrierPaths\x12\x1d\n\npath_count\x18\t \x01(\rR\tpathCount\x12,\n\x12\x62\x61rrier_path_count\x18\n \x01(\rR\x10\x62\x61rrierPathCount\x12\x18\n\x07\x61\x63\x63ount\x18\x0b \x01(\tR\x07\x61\x63\x63ount\"\xab\x01\n\x12OpenSessionRequest\x12+\n\x03ttl\x18\x01 \x01(\x0b\x32\x19.google.protobuf.DurationR\x03ttl\x12\x14\n\x05label\x18\x02 \x01(\tR\x05label\x12\x14\n\x05group\x18\x03 \x01(\tR\x05group\x12\x1d\n\nrequest_id\x18\x04 \x01(\tR\trequestId\x12\x1d\n\nprocess_id\x18\x05 \x01(\rR\tprocessId\"\xaf\x01\n\x13OpenSessionResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x18\n\x07session\x18\x02 \x01(\tR\x07session\x12\x1d\n\nsession_id\x18\x03 \x01(\tR\tsessionId\x12+\n\x03ttl\x18\x04 \x01(\x0b\x32\x19.google.protobuf.DurationR\x03ttl\",\n\x10KeepAliveRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\"\x93\x01\n\x11KeepAliveResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12+\n\x03ttl\x18\x02 \x01(\x0b\x32\x19.google.protobuf.DurationR\x03ttl\x12\x1d\n\nsession_id\x18\x03 \x01(\tR\tsessionId\"\x94\x01\n\x11GetSessionRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\tR\tsessionId\x12\x39\n\x0b\x63onsistency\x18\x02 \x01(\x0e\x32\x17.quorate.v1.ConsistencyR\x0b\x63onsistency\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"w\n\x12GetSessionResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12-\n\x07session\x18\x02 \x01(\x0b\x32\x13.quorate.v1.SessionR\x07session\"\xb3\x01\n\x13ListSessionsRequest\x12\x1b\n\tpage_size\x18\x01 \x01(\rR\x08pageSize\x12\x1d\n\npage_token\x18\x02 \x01(\tR\tpageToken\x12\x39\n\x0b\x63onsistency\x18\x03 \x01(\x0e\x32\x17.quorate.v1.ConsistencyR\x0b\x63onsistency\x12%\n\x0erequire_quorum\x18\x0f \x01(\x08R\rrequireQuorum\"\xa3\x01\n\x14ListSessionsResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12/\n\x08sessions\x18\x02 \x03(\x0b\x32\x13.quorate.v1.SessionR\x08sessions\x12&\n\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"/\n\x13\x43loseSessionRequest\x12\x18\n\x07session\x18\x01 \x01(\tR\x07session\"J\n\x14\x43loseSessionResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\"S\n\x11\x45ndSessionRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\tR\tsessionId\x12\x1f\n\x0brelease_now\x18\x02 \x01(\x08R\nreleaseNow\"H\n\x12\x45ndSessionResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header2\x92\x04\n\x0eSessionService\x12T\n\x0bOpenSession\x12\x1e.quorate.v1.OpenSessionRequest\x1a\x1f.quorate.v1.OpenSessionResponse\"\x04\xe8\xe0\x18\x04\x12R\n\tKeepAlive\x12\x1c.quorate.v1.KeepAliveRequest\x1a\x1d.quorate.v1.KeepAliveResponse\"\x04\xe8\xe0\x18\x02(\x01\x30\x01\x12Q\n\nGetSession\x12\x1d.quorate.v1.GetSessionRequest\x1a\x1e.quorate.v1.GetSessionResponse\"\x04\xe8\xe0\x18\x03\x12W\n\x0cListSessions\x12\x1f.quorate.v1.ListSessionsRequest\x1a .quorate.v1.ListSessionsResponse\"\x04\xe8\xe0\x18\x03\x12W\n\x0c\x43loseSession\x12\x1f.quorate.v1.CloseSessionRequest\x1a .quorate.v1.CloseSessionResponse\"\x04\xe8\xe0\x18\x02\x12Q\n\nEndSession\x12\x1d.quorate.v1.EndSessionRequest\x1a\x1e.quorate.v1.EndSessionResponse\"\x04\xe8\xe0\x18\x05\x42\x7f\n\rio.quorate.v1B\x0cSessionProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xea\x02\x0bQuorate::V1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -47,32 +48,32 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_SESSIONSERVICE'].methods_by_name['CloseSession']._serialized_options = b'\350\340\030\002'
   _globals['_SESSIONSERVICE'].methods_by_name['EndSession']._loaded_options = None
   _globals['_SESSIONSERVICE'].methods_by_name['EndSession']._serialized_options = b'\350\340\030\005'
-  _globals['_SESSION']._serialized_start=123
-  _globals['_SESSION']._serialized_end=490
-  _globals['_OPENSESSIONREQUEST']._serialized_start=493
-  _globals['_OPENSESSIONREQUEST']._serialized_end=664
-  _globals['_OPENSESSIONRESPONSE']._serialized_start=667
-  _globals['_OPENSESSIONRESPONSE']._serialized_end=842
-  _globals['_KEEPALIVEREQUEST']._serialized_start=844
-  _globals['_KEEPALIVEREQUEST']._serialized_end=888
-  _globals['_KEEPALIVERESPONSE']._serialized_start=891
-  _globals['_KEEPALIVERESPONSE']._serialized_end=1038
-  _globals['_GETSESSIONREQUEST']._serialized_start=1040
-  _globals['_GETSESSIONREQUEST']._serialized_end=1129
-  _globals['_GETSESSIONRESPONSE']._serialized_start=1131
-  _globals['_GETSESSIONRESPONSE']._serialized_end=1250
-  _globals['_LISTSESSIONSREQUEST']._serialized_start=1252
-  _globals['_LISTSESSIONSREQUEST']._serialized_end=1372
-  _globals['_LISTSESSIONSRESPONSE']._serialized_start=1375
-  _globals['_LISTSESSIONSRESPONSE']._serialized_end=1538
-  _globals['_CLOSESESSIONREQUEST']._serialized_start=1540
-  _globals['_CLOSESESSIONREQUEST']._serialized_end=1587
-  _globals['_CLOSESESSIONRESPONSE']._serialized_start=1589
-  _globals['_CLOSESESSIONRESPONSE']._serialized_end=1663
-  _globals['_ENDSESSIONREQUEST']._serialized_start=1665
-  _globals['_ENDSESSIONREQUEST']._serialized_end=1748
-  _globals['_ENDSESSIONRESPONSE']._serialized_start=1750
-  _globals['_ENDSESSIONRESPONSE']._serialized_end=1822
-  _globals['_SESSIONSERVICE']._serialized_start=1825
-  _globals['_SESSIONSERVICE']._serialized_end=2355
+  _globals['_SESSION']._serialized_start=146
+  _globals['_SESSION']._serialized_end=513
+  _globals['_OPENSESSIONREQUEST']._serialized_start=516
+  _globals['_OPENSESSIONREQUEST']._serialized_end=687
+  _globals['_OPENSESSIONRESPONSE']._serialized_start=690
+  _globals['_OPENSESSIONRESPONSE']._serialized_end=865
+  _globals['_KEEPALIVEREQUEST']._serialized_start=867
+  _globals['_KEEPALIVEREQUEST']._serialized_end=911
+  _globals['_KEEPALIVERESPONSE']._serialized_start=914
+  _globals['_KEEPALIVERESPONSE']._serialized_end=1061
+  _globals['_GETSESSIONREQUEST']._serialized_start=1064
+  _globals['_GETSESSIONREQUEST']._serialized_end=1212
+  _globals['_GETSESSIONRESPONSE']._serialized_start=1214
+  _globals['_GETSESSIONRESPONSE']._serialized_end=1333
+  _globals['_LISTSESSIONSREQUEST']._serialized_start=1336
+  _globals['_LISTSESSIONSREQUEST']._serialized_end=1515
+  _globals['_LISTSESSIONSRESPONSE']._serialized_start=1518
+  _globals['_LISTSESSIONSRESPONSE']._serialized_end=1681
+  _globals['_CLOSESESSIONREQUEST']._serialized_start=1683
+  _globals['_CLOSESESSIONREQUEST']._serialized_end=1730
+  _globals['_CLOSESESSIONRESPONSE']._serialized_start=1732
+  _globals['_CLOSESESSIONRESPONSE']._serialized_end=1806
+  _globals['_ENDSESSIONREQUEST']._serialized_start=1808
+  _globals['_ENDSESSIONREQUEST']._serialized_end=1891
+  _globals['_ENDSESSIONRESPONSE']._serialized_start=1893
+  _globals['_ENDSESSIONRESPONSE']._serialized_end=1965
+  _globals['_SESSIONSERVICE']._serialized_start=1968
+  _globals['_SESSIONSERVICE']._serialized_end=2498
 # @@protoc_insertion_point(module_scope)

@@ -9,6 +9,7 @@ from google.protobuf import duration_pb2 as _duration_pb2
 from google.protobuf import message as _message
 from google.protobuf.internal import containers as _containers
 from quorate.v1 import common_pb2 as _common_pb2
+from quorate.v1 import name_pb2 as _name_pb2
 import builtins as _builtins
 import sys
 import typing as _typing
@@ -240,20 +241,24 @@ class GetSessionRequest(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 
     SESSION_ID_FIELD_NUMBER: _builtins.int
+    CONSISTENCY_FIELD_NUMBER: _builtins.int
     REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
     session_id: _builtins.str
     """Public id of the session, such as "7-42"."""
+    consistency: _name_pb2.Consistency.ValueType
+    """Required consistency of the response."""
     require_quorum: _builtins.bool
     """True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so."""
     def __init__(
         self,
         *,
         session_id: _builtins.str = ...,
+        consistency: _name_pb2.Consistency.ValueType = ...,
         require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["require_quorum", b"require_quorum", "session_id", b"session_id"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["consistency", b"consistency", "require_quorum", b"require_quorum", "session_id", b"session_id"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -297,11 +302,14 @@ class ListSessionsRequest(_message.Message):
 
     PAGE_SIZE_FIELD_NUMBER: _builtins.int
     PAGE_TOKEN_FIELD_NUMBER: _builtins.int
+    CONSISTENCY_FIELD_NUMBER: _builtins.int
     REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
     page_size: _builtins.int
     """Maximum number of sessions in a page: 1 to 1,000. 0 means 100."""
     page_token: _builtins.str
     """`next_page_token` of the previous page; empty for the first page."""
+    consistency: _name_pb2.Consistency.ValueType
+    """Required consistency of the response."""
     require_quorum: _builtins.bool
     """True to fail with STALE if the agent is cut off or has not joined. Otherwise `header.stale` says so."""
     def __init__(
@@ -309,11 +317,12 @@ class ListSessionsRequest(_message.Message):
         *,
         page_size: _builtins.int = ...,
         page_token: _builtins.str = ...,
+        consistency: _name_pb2.Consistency.ValueType = ...,
         require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["page_size", b"page_size", "page_token", b"page_token", "require_quorum", b"require_quorum"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["consistency", b"consistency", "page_size", b"page_size", "page_token", b"page_token", "require_quorum", b"require_quorum"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

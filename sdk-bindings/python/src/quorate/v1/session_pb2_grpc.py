@@ -109,7 +109,7 @@ class SessionServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def GetSession(self, request, context):
-        """Returns one session, as this agent knows it. Does not block. Safe to retry.
+        """Returns one session. Safe to retry.
 
         Errors: BAD_REQUEST, SESSION_UNKNOWN, SESSION_ENDED, SESSION_LOST, NOT_SERVED.
         """
@@ -118,7 +118,7 @@ class SessionServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def ListSessions(self, request, context):
-        """Lists the sessions that this agent knows, in the order in which they were opened. Does not block. Safe to retry.
+        """Lists the sessions, in the order in which they were opened. Safe to retry.
 
         Errors: BAD_REQUEST, BAD_PAGE_TOKEN, NOT_SERVED.
         """

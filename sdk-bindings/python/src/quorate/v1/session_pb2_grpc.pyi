@@ -59,12 +59,12 @@ class SessionServiceStub:
     agent is in a minority: continue at another agent.
     """
     GetSession: _grpc.UnaryUnaryMultiCallable[_session_pb2.GetSessionRequest, _session_pb2.GetSessionResponse]
-    """Returns one session, as this agent knows it. Does not block. Safe to retry.
+    """Returns one session. Safe to retry.
 
     Errors: BAD_REQUEST, SESSION_UNKNOWN, SESSION_ENDED, SESSION_LOST, NOT_SERVED.
     """
     ListSessions: _grpc.UnaryUnaryMultiCallable[_session_pb2.ListSessionsRequest, _session_pb2.ListSessionsResponse]
-    """Lists the sessions that this agent knows, in the order in which they were opened. Does not block. Safe to retry.
+    """Lists the sessions, in the order in which they were opened. Safe to retry.
 
     Errors: BAD_REQUEST, BAD_PAGE_TOKEN, NOT_SERVED.
     """
@@ -117,12 +117,12 @@ class SessionServiceAsyncStub(SessionServiceStub):
     agent is in a minority: continue at another agent.
     """
     GetSession: _aio.UnaryUnaryMultiCallable[_session_pb2.GetSessionRequest, _session_pb2.GetSessionResponse]  # type: ignore[assignment]
-    """Returns one session, as this agent knows it. Does not block. Safe to retry.
+    """Returns one session. Safe to retry.
 
     Errors: BAD_REQUEST, SESSION_UNKNOWN, SESSION_ENDED, SESSION_LOST, NOT_SERVED.
     """
     ListSessions: _aio.UnaryUnaryMultiCallable[_session_pb2.ListSessionsRequest, _session_pb2.ListSessionsResponse]  # type: ignore[assignment]
-    """Lists the sessions that this agent knows, in the order in which they were opened. Does not block. Safe to retry.
+    """Lists the sessions, in the order in which they were opened. Safe to retry.
 
     Errors: BAD_REQUEST, BAD_PAGE_TOKEN, NOT_SERVED.
     """
@@ -190,7 +190,7 @@ class SessionServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _session_pb2.GetSessionRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_session_pb2.GetSessionResponse, _abc.Awaitable[_session_pb2.GetSessionResponse]]:
-        """Returns one session, as this agent knows it. Does not block. Safe to retry.
+        """Returns one session. Safe to retry.
 
         Errors: BAD_REQUEST, SESSION_UNKNOWN, SESSION_ENDED, SESSION_LOST, NOT_SERVED.
         """
@@ -201,7 +201,7 @@ class SessionServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _session_pb2.ListSessionsRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_session_pb2.ListSessionsResponse, _abc.Awaitable[_session_pb2.ListSessionsResponse]]:
-        """Lists the sessions that this agent knows, in the order in which they were opened. Does not block. Safe to retry.
+        """Lists the sessions, in the order in which they were opened. Safe to retry.
 
         Errors: BAD_REQUEST, BAD_PAGE_TOKEN, NOT_SERVED.
         """

@@ -126,7 +126,7 @@ class ValueServiceServicer:
     def GetValue(self, request, context):
         """Returns one value. Safe to retry.
 
-        Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LATEST, and at
+        Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LOCAL only at
         nodes that do not vote), REVISION_COMPACTED.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)

@@ -48,7 +48,7 @@ class ValueServiceStub:
     GetValue: _grpc.UnaryUnaryMultiCallable[_value_pb2.GetValueRequest, _value_pb2.GetValueResponse]
     """Returns one value. Safe to retry.
 
-    Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LATEST, and at
+    Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LOCAL only at
     nodes that do not vote), REVISION_COMPACTED.
     """
     PutValue: _grpc.UnaryUnaryMultiCallable[_value_pb2.PutValueRequest, _value_pb2.PutValueResponse]
@@ -146,7 +146,7 @@ class ValueServiceAsyncStub(ValueServiceStub):
     GetValue: _aio.UnaryUnaryMultiCallable[_value_pb2.GetValueRequest, _value_pb2.GetValueResponse]  # type: ignore[assignment]
     """Returns one value. Safe to retry.
 
-    Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LATEST, and at
+    Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LOCAL only at
     nodes that do not vote), REVISION_COMPACTED.
     """
     PutValue: _aio.UnaryUnaryMultiCallable[_value_pb2.PutValueRequest, _value_pb2.PutValueResponse]  # type: ignore[assignment]
@@ -247,7 +247,7 @@ class ValueServiceServicer(metaclass=_abc_1.ABCMeta):
     ) -> _typing.Union[_value_pb2.GetValueResponse, _abc.Awaitable[_value_pb2.GetValueResponse]]:
         """Returns one value. Safe to retry.
 
-        Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LATEST, and at
+        Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LOCAL only at
         nodes that do not vote), REVISION_COMPACTED.
         """
 

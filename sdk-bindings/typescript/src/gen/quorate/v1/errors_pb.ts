@@ -349,8 +349,8 @@ export enum ErrorReason {
   LEASE_NOT_FOUND = 40,
 
   /**
-   * FAILED_PRECONDITION: the retry came too late, so the cluster cannot tell whether an earlier attempt made the change.
-   * The outcome is unknown. Do not retry: read the values.
+   * FAILED_PRECONDITION: the retry came too late, so the cluster has forgotten the outcome of earlier attempts. This
+   * attempt has changed nothing. Do not send it again: decide from the current state, with a condition.
    *
    * @generated from enum value: ERROR_REASON_REQUEST_FORGOTTEN = 41;
    */

@@ -1339,7 +1339,7 @@ export const ValueService: GenService<{
   /**
    * Returns one value. Safe to retry.
    *
-   * Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LATEST, and at
+   * Errors: BAD_REQUEST, CLUSTER_STATE (the cluster was never formed), QUORUM_LOST (with CONSISTENCY_LOCAL only at
    * nodes that do not vote), REVISION_COMPACTED.
    *
    * @generated from rpc quorate.v1.ValueService.GetValue
