@@ -22,11 +22,11 @@ use quorate_proto::v1::recovery_service_client::RecoveryServiceClient;
 use quorate_proto::v1::role_service_client::RoleServiceClient;
 use quorate_proto::v1::session_service_client::SessionServiceClient;
 use quorate_proto::v1::value_service_client::ValueServiceClient;
-use quorate_proto::v1::{StreamCallsRequest, StreamCallsResponse};
+use quorate_proto::v1::{self, StreamCallsRequest, StreamCallsResponse};
 use tokio::sync::mpsc;
-use tonic::Streaming;
 use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::Channel;
+use tonic::{Response, Status, Streaming};
 
 /// Extra time in the timeout that is sent to the agent. The client times out first, so it always knows why a call
 /// ended.
@@ -150,6 +150,25 @@ stubs! {
     values: ValueServiceClient;
     /// The stub of the session service.
     sessions: SessionServiceClient;
+}
+
+/// Adds a method to [`Attempt`] for each call whose request has an age, and that is not sent on streams.
+macro_rules! aged {
+    ($($stub:ident.$function:ident: $request:ident -> $response:ident;)*) => {
+        impl Attempt {$(
+            pub(crate) async fn $function(self, message: &v1::$request) -> Result<Response<v1::$response>, Status> {
+                let message = v1::$request { request_age: self.request_age(), ..message.clone() };
+                self.$stub().$function(self.request(message)).await
+            }
+        )*}
+    };
+}
+
+aged! {
+    barriers.abort_barrier: AbortBarrierRequest -> AbortBarrierResponse;
+    elections.proclaim: ProclaimRequest -> ProclaimResponse;
+    elections.resign: ResignRequest -> ResignResponse;
+    values.delete_values: DeleteValuesRequest -> DeleteValuesResponse;
 }
 
 /// The streams of one connection that no call uses at the moment.

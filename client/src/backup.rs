@@ -21,6 +21,26 @@ use crate::retry::{Limits, Safety, is_retryable};
 /// Number of backup bytes in one message.
 const CHUNK_BYTES: usize = 64 * 1024;
 
+/// Options of a backup.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct BackupOptions {
+    allow_stale: bool,
+}
+
+impl BackupOptions {
+    /// Asks for a backup with every change that was confirmed before. This needs quorum.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Accepts a backup that may lack confirmed changes if no endpoint has quorum. It comes from the endpoint with the
+    /// newest copy.
+    #[must_use]
+    pub fn allow_stale(self, allow_stale: bool) -> Self {
+        Self { allow_stale }
+    }
+}
+
 impl Client {
     /// Returns the whole cluster database, with all durable values, as a file for [`restore`](Self::restore).
     ///
@@ -28,9 +48,14 @@ impl Client {
     /// cluster. Repeated when needed.
     /// Reasons: those of `read_backup`.
     pub async fn backup(&self) -> Result<Vec<u8>, Error> {
+        self.backup_with(BackupOptions::new()).await
+    }
+
+    /// Like [`backup`](Self::backup), but can accept a stale copy.
+    pub async fn backup_with(&self, options: BackupOptions) -> Result<Vec<u8>, Error> {
         let mut starts = 1;
         loop {
-            match self.read_backup().await?.read_to_end().await {
+            match self.read_backup_with(options).await?.read_to_end().await {
                 Err(Error::Unavailable { .. }) if starts < MAX_STARTS => starts += 1,
                 result => return result,
             }
@@ -42,11 +67,14 @@ impl Client {
     /// Blocks until the first chunk arrives, which takes longer with more values. Does not disturb the cluster. Only
     /// the start is repeated when needed: see [`BackupReader::next`]. Reasons: `CLUSTER_STATE` when the cluster was
     /// never formed, or when there are durable values and no endpoint votes; `QUORUM_LOST` at a node that does not
-    /// vote.
-    ///
-    /// If no endpoint has quorum, the backup comes from the endpoint with the newest copy.
+    /// vote; `STALE` when no endpoint can confirm that its copy has every confirmed change.
     pub async fn read_backup(&self) -> Result<BackupReader, Error> {
-        let first = self.begin_backup_at_voter().await?;
+        self.read_backup_with(BackupOptions::new()).await
+    }
+
+    /// Like [`read_backup`](Self::read_backup), but can accept a stale copy.
+    pub async fn read_backup_with(&self, options: BackupOptions) -> Result<BackupReader, Error> {
+        let first = self.begin_backup_at_voter(options).await?;
         if !first.is_stale || self.pool.len() == 1 {
             return Ok(first);
         }
@@ -57,36 +85,36 @@ impl Client {
             async move {
                 match begun {
                     Some(reader) => Ok::<_, Error>(reader),
-                    None => Ok(BackupReader { pool: self.pool.clone(), index, ..client.begin_backup().await? }),
+                    None => Ok(BackupReader { pool: self.pool.clone(), index, ..client.begin_backup(options).await? }),
                 }
             }
         });
         let readers = join_all(candidates).await.into_iter().flatten();
         match readers.max_by_key(|reader| (!reader.is_stale, reader.revisions, reader.index == first_index)) {
             Some(newest) => Ok(newest),
-            None => self.begin_backup_at_voter().await,
+            None => self.begin_backup_at_voter(options).await,
         }
     }
 
     /// Starts a backup at a voter. Only voters have the values, and the caller cannot know which endpoints vote.
-    async fn begin_backup_at_voter(&self) -> Result<BackupReader, Error> {
-        let refusal = match self.begin_backup().await {
+    async fn begin_backup_at_voter(&self, options: BackupOptions) -> Result<BackupReader, Error> {
+        let refusal = match self.begin_backup(options).await {
             Err(Error::Refused(refusal)) if refusal.reason == Some(Reason::ClusterState) => refusal,
             result => return result,
         };
         for (index, other) in self.each().enumerate().filter(|(index, _)| self.pool.name(*index) != refusal.endpoint) {
-            if let Ok(reader) = other.begin_backup().await {
+            if let Ok(reader) = other.begin_backup(options).await {
                 return Ok(BackupReader { pool: self.pool.clone(), index, ..reader });
             }
         }
         Err(Error::Refused(refusal))
     }
 
-    async fn begin_backup(&self) -> Result<BackupReader, Error> {
+    async fn begin_backup(&self, options: BackupOptions) -> Result<BackupReader, Error> {
         let begin = |attempt: Attempt| async move {
             let (metadata, mut messages, extensions) = attempt
                 .admin()
-                .backup(attempt.request(v1::BackupRequest { require_quorum: false }))
+                .backup(attempt.request(v1::BackupRequest { allow_stale: options.allow_stale, require_quorum: false }))
                 .await?
                 .into_parts();
             let first = messages.message().await?.ok_or_else(|| Status::unavailable("the backup is empty"))?;
@@ -197,6 +225,11 @@ impl BackupReader {
     /// Returns the size of the whole file in bytes.
     pub fn total_bytes(&self) -> u64 {
         self.total_bytes
+    }
+
+    /// Whether the file may lack confirmed changes. Only with [`BackupOptions::allow_stale`].
+    pub fn is_stale(&self) -> bool {
+        self.is_stale
     }
 
     /// Returns the next chunk of the file; `None` when the file is complete.

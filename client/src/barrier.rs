@@ -4,6 +4,7 @@ use quorate_proto::v1;
 
 use crate::client::Client;
 use crate::error::Error;
+use crate::lookup::LookupOptions;
 use crate::request::request_id;
 use crate::session::Session;
 use crate::session::queue_guard::{Queue, QueueGuard};
@@ -59,34 +60,46 @@ impl Session {
     /// participants get the reason. Closes a barrier that stays open.
     ///
     /// `reason` is a text for users: at most 128 bytes. Does not wait for others. Repeated when needed. Reasons: `BAD_REQUEST`,
-    /// the `SESSION` reasons, `BARRIER_NOT_THERE`, `NOT_SERVED`, `OUTCOME_UNKNOWN`.
+    /// the `SESSION` reasons, `BARRIER_NOT_THERE`, `NOT_SERVED`, `OUTCOME_UNKNOWN`, `REQUEST_FORGOTTEN`.
     pub async fn abort_barrier(&self, path: &str, reason: &str) -> Result<v1::AbortBarrierResponse, Error> {
         let message = v1::AbortBarrierRequest {
             session: self.token.to_string(),
             path: path.to_owned(),
             reason: reason.to_owned(),
             request_id: request_id(),
+            request_age: None,
         };
-        self.client.unary(message, |a, r| async move { a.barriers().abort_barrier(r).await }).await
+        self.client.unary_with(|a| a.abort_barrier(&message)).await
     }
 }
 
 impl Client {
-    /// Returns the state of a barrier and its missing participants, as the answering agent knows them.
+    /// Returns the current state of a barrier and its missing participants.
     ///
-    /// Does not block. Repeated when needed. Reasons: `BAD_REQUEST`, `BARRIER_NOT_THERE`, `NOT_SERVED`.
+    /// Repeated when needed. Reasons: `BAD_REQUEST`, `BARRIER_NOT_THERE`, `NOT_SERVED`.
     pub async fn barrier(&self, path: &str) -> Result<v1::GetBarrierResponse, Error> {
-        let message = v1::GetBarrierRequest { path: path.to_owned(), require_quorum: false };
+        self.barrier_with(path, LookupOptions::new()).await
+    }
+
+    /// Like [`barrier`](Self::barrier), but can read from the agent's own copy.
+    pub async fn barrier_with(&self, path: &str, options: LookupOptions) -> Result<v1::GetBarrierResponse, Error> {
+        let message =
+            v1::GetBarrierRequest { path: path.to_owned(), consistency: options.consistency(), require_quorum: false };
         self.unary(message, |a, r| async move { a.barriers().get_barrier(r).await }).await
     }
 
-    /// Returns the barriers with a path prefix, sorted by path; all pages as one response.
+    /// Returns the current barriers with a path prefix, sorted by path; all pages as one response.
     ///
-    /// Does not block. Repeated when needed. Reasons: `BAD_REQUEST`, `NOT_SERVED`.
+    /// Repeated when needed. Reasons: `BAD_REQUEST`, `NOT_SERVED`.
     pub async fn barriers(&self, prefix: &str) -> Result<v1::ListBarriersResponse, Error> {
+        self.barriers_with(prefix, LookupOptions::new()).await
+    }
+
+    /// Like [`barriers`](Self::barriers), but can read from the agent's own copy.
+    pub async fn barriers_with(&self, prefix: &str, options: LookupOptions) -> Result<v1::ListBarriersResponse, Error> {
         self.list_all_pages(|a, page_size, page_token| {
-            let message =
-                v1::ListBarriersRequest { prefix: prefix.to_owned(), page_size, page_token, require_quorum: false };
+            let (prefix, consistency) = (prefix.to_owned(), options.consistency());
+            let message = v1::ListBarriersRequest { prefix, consistency, page_size, page_token, require_quorum: false };
             async move { a.barriers().list_barriers(a.request(message)).await }
         })
         .await

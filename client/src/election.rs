@@ -5,6 +5,7 @@ use quorate_proto::v1;
 use crate::client::Client;
 use crate::error::Error;
 use crate::held::Held;
+use crate::lookup::LookupOptions;
 use crate::request::request_id;
 use crate::session::Session;
 use crate::session::queue_guard::{Queue, QueueGuard};
@@ -51,34 +52,36 @@ impl Session {
     /// Changes the value of the election while the session leads.
     ///
     /// Does not wait for others. Repeated when needed. Reasons: `BAD_REQUEST`, the `SESSION` reasons, `NAME_NOT_HELD`,
-    /// `LIMIT_REACHED`, `NOT_SERVED`, `OUTCOME_UNKNOWN`.
+    /// `LIMIT_REACHED`, `NOT_SERVED`, `OUTCOME_UNKNOWN`, `REQUEST_FORGOTTEN`.
     pub async fn proclaim(&self, path: &str, value: impl Into<Vec<u8>>) -> Result<v1::ProclaimResponse, Error> {
         let (session, path, value) = (self.token.to_string(), path.to_owned(), value.into());
-        let message = v1::ProclaimRequest { session, path, value, request_id: request_id() };
-        self.client.unary(message, |a, r| async move { a.elections().proclaim(r).await }).await
+        let message = v1::ProclaimRequest { session, path, value, request_id: request_id(), request_age: None };
+        self.client.unary_with(|a| a.proclaim(&message)).await
     }
 
     /// Resigns as the leader, or withdraws as a candidate.
     ///
     /// Does not wait for others. Repeated when needed. Reasons: `BAD_REQUEST`, the `SESSION` reasons, `NAME_NOT_HELD`,
-    /// `NAME_MISMATCH`, `NOT_SERVED`, `OUTCOME_UNKNOWN`.
+    /// `NAME_MISMATCH`, `NOT_SERVED`, `OUTCOME_UNKNOWN`, `REQUEST_FORGOTTEN`.
     pub async fn resign(&self, path: &str) -> Result<v1::ResignResponse, Error> {
-        let message =
-            v1::ResignRequest { session: self.token.to_string(), path: path.to_owned(), request_id: request_id() };
-        self.client.unary(message, |a, r| async move { a.elections().resign(r).await }).await
+        let (session, path) = (self.token.to_string(), path.to_owned());
+        let message = v1::ResignRequest { session, path, request_id: request_id(), request_age: None };
+        self.client.unary_with(|a| a.resign(&message)).await
     }
 }
 
 impl Client {
-    /// Returns the leader. The data is at least as recent as in all earlier responses.
+    /// Returns the leader. The response has every change that was confirmed before.
     ///
     /// Repeated when needed. Reasons: `BAD_REQUEST`, `NAME_MISMATCH`, `NOT_SERVED`.
     pub async fn leader(&self, path: &str) -> Result<v1::GetLeaderResponse, Error> {
-        let message = v1::GetLeaderRequest {
-            path: path.to_owned(),
-            consistency: v1::Consistency::Latest.into(),
-            require_quorum: false,
-        };
+        self.leader_with(path, LookupOptions::new()).await
+    }
+
+    /// Like [`leader`](Self::leader), but can read from the agent's own copy.
+    pub async fn leader_with(&self, path: &str, options: LookupOptions) -> Result<v1::GetLeaderResponse, Error> {
+        let message =
+            v1::GetLeaderRequest { path: path.to_owned(), consistency: options.consistency(), require_quorum: false };
         self.unary(message, |a, r| async move { a.elections().get_leader(r).await }).await
     }
 

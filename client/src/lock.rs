@@ -7,6 +7,7 @@ use crate::attempt::Attempt;
 use crate::client::Client;
 use crate::error::{Error, Refusal};
 use crate::held::Held;
+use crate::lookup::LookupOptions;
 use crate::reason::Reason;
 use crate::request::request_id;
 use crate::session::Session;
@@ -61,25 +62,27 @@ impl Session {
     /// Releases a lock, or leaves its queue.
     ///
     /// Does not wait for others. Repeated when needed. Reasons: `BAD_REQUEST`, the `SESSION` reasons, `NAME_NOT_HELD`,
-    /// `NAME_MISMATCH`, `NOT_SERVED`, `OUTCOME_UNKNOWN`.
+    /// `NAME_MISMATCH`, `NOT_SERVED`, `OUTCOME_UNKNOWN`, `REQUEST_FORGOTTEN`.
     pub async fn release(&self, path: &str) -> Result<v1::ReleaseLockResponse, Error> {
         let (session, path) = (self.token.to_string(), path.to_owned());
-        let message = v1::ReleaseLockRequest { session, path, token: None, request_id: request_id() };
+        let message = v1::ReleaseLockRequest { session, path, request_id: request_id(), ..<_>::default() };
         self.client.unary_with(|a| a.release_lock(&message)).await
     }
 }
 
 impl Client {
-    /// Returns the holders of a lock and the sessions in its queue. The data is at least as recent as in all earlier
-    /// responses.
+    /// Returns the holders of a lock and the sessions in its queue. The response has every change that was confirmed
+    /// before.
     ///
     /// Repeated when needed. Reasons: `BAD_REQUEST`, `NAME_MISMATCH`, `NOT_SERVED`.
     pub async fn lock(&self, path: &str) -> Result<v1::GetLockResponse, Error> {
-        let message = v1::GetLockRequest {
-            path: path.to_owned(),
-            consistency: v1::Consistency::Latest.into(),
-            require_quorum: false,
-        };
+        self.lock_with(path, LookupOptions::new()).await
+    }
+
+    /// Like [`lock`](Self::lock), but can read from the agent's own copy.
+    pub async fn lock_with(&self, path: &str, options: LookupOptions) -> Result<v1::GetLockResponse, Error> {
+        let message =
+            v1::GetLockRequest { path: path.to_owned(), consistency: options.consistency(), require_quorum: false };
         self.unary(message, |a, r| async move { a.locks().get_lock(r).await }).await
     }
 }

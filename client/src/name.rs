@@ -4,6 +4,7 @@ use quorate_proto::v1;
 
 use crate::client::Client;
 use crate::error::{Error, OptionsError};
+use crate::lookup::LookupOptions;
 use crate::request::request_id;
 use crate::session::Session;
 use crate::watch::{self, NameWatchOptions, Watch};
@@ -13,7 +14,7 @@ impl Session {
     /// answer has the token and the revision of the binding.
     ///
     /// Does not wait for others. Repeated when needed, and takes effect once. Reasons: `BAD_REQUEST`, the `SESSION`
-    /// reasons, `NAME_HELD`, `NAME_MISMATCH`, `LIMIT_REACHED`, `NOT_SERVED`, `OUTCOME_UNKNOWN`.
+    /// reasons, `NAME_HELD`, `NAME_MISMATCH`, `LIMIT_REACHED`, `NOT_SERVED`, `OUTCOME_UNKNOWN`, `REQUEST_FORGOTTEN`.
     pub async fn bind(&self, path: &str, value: impl Into<Vec<u8>>) -> Result<v1::BindNameResponse, Error> {
         self.bind_name(v1::BindNameRequest { path: path.to_owned(), value: value.into(), ..<_>::default() }).await
     }
@@ -30,38 +31,44 @@ impl Session {
     /// Removes a binding of the session.
     ///
     /// Does not wait for others. Repeated when needed. Reasons: `BAD_REQUEST`, the `SESSION` reasons, `NAME_NOT_HELD`,
-    /// `NAME_MISMATCH`, `NOT_SERVED`, `OUTCOME_UNKNOWN`.
+    /// `NAME_MISMATCH`, `NOT_SERVED`, `OUTCOME_UNKNOWN`, `REQUEST_FORGOTTEN`.
     pub async fn unbind(&self, path: &str) -> Result<v1::UnbindNameResponse, Error> {
         let (session, path) = (self.token.to_string(), path.to_owned());
-        let message = v1::UnbindNameRequest { session, path, expected_revision: None, request_id: request_id() };
+        let message = v1::UnbindNameRequest { session, path, request_id: request_id(), ..<_>::default() };
         self.client.unary_with(|a| a.unbind_name(&message)).await
     }
 }
 
 impl Client {
-    /// Returns the bindings of one path: none if it is free, several if it is shared. The data is at least as recent as
-    /// in all earlier responses.
+    /// Returns the bindings of one path: none if it is free, several if it is shared. The response has every change that
+    /// was confirmed before.
     ///
     /// Repeated when needed. Reasons: `BAD_REQUEST`, `NOT_SERVED`.
     pub async fn name(&self, path: &str) -> Result<v1::GetNameResponse, Error> {
-        let message = v1::GetNameRequest {
-            path: path.to_owned(),
-            consistency: v1::Consistency::Latest.into(),
-            require_quorum: false,
-        };
+        self.name_with(path, LookupOptions::new()).await
+    }
+
+    /// Like [`name`](Self::name), but can read from the agent's own copy.
+    pub async fn name_with(&self, path: &str, options: LookupOptions) -> Result<v1::GetNameResponse, Error> {
+        let message =
+            v1::GetNameRequest { path: path.to_owned(), consistency: options.consistency(), require_quorum: false };
         self.unary(message, |a, r| async move { a.names().get_name(r).await }).await
     }
 
-    /// Returns the answering agent's bindings with a path prefix, sorted by path; all pages as one response.
+    /// Returns the current bindings with a path prefix, sorted by path; all pages as one response.
     ///
     /// Each page shows the state at the time of its request. For a consistent snapshot and later changes, use
     /// [`watch_names`](Self::watch_names). Repeated when needed. Reasons: `BAD_REQUEST`, `NOT_SERVED`.
     pub async fn names(&self, prefix: &str) -> Result<v1::ListNamesResponse, Error> {
+        self.names_with(prefix, LookupOptions::new()).await
+    }
+
+    /// Like [`names`](Self::names), but can read from the agent's own copy.
+    pub async fn names_with(&self, prefix: &str, options: LookupOptions) -> Result<v1::ListNamesResponse, Error> {
         self.list_all_pages(|a, page_size, page_token| {
-            let consistency = v1::Consistency::Local.into();
             let message = v1::ListNamesRequest {
                 prefix: prefix.to_owned(),
-                consistency,
+                consistency: options.consistency(),
                 page_size,
                 page_token,
                 require_quorum: false,

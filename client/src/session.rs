@@ -24,6 +24,7 @@ use self::pending::PendingRequests;
 use crate::client::Client;
 use crate::clock::BootInstant;
 use crate::error::{Error, stream_ended};
+use crate::lookup::LookupOptions;
 use crate::request::request_id;
 
 /// Maximum interval between checks of the clock. Timers fire late by the duration of a suspension of the machine.
@@ -127,24 +128,40 @@ impl Client {
         Session { client, token, id, ttl, state, pending, path_mutexes, keeps_places: false, _keepalive: keepalive }
     }
 
-    /// Returns the sessions that the answering agent knows, in the order in which they were opened; all pages as one
-    /// response.
+    /// Returns the current sessions, in the order in which they were opened; all pages as one response.
     ///
-    /// Does not block. Repeated when needed. Reasons: `NOT_SERVED`.
+    /// Repeated when needed. Reasons: `NOT_SERVED`.
     pub async fn sessions(&self) -> Result<v1::ListSessionsResponse, Error> {
+        self.sessions_with(LookupOptions::new()).await
+    }
+
+    /// Like [`sessions`](Self::sessions), but can read from the agent's own copy.
+    pub async fn sessions_with(&self, options: LookupOptions) -> Result<v1::ListSessionsResponse, Error> {
+        let consistency = options.consistency();
         self.list_all_pages(|a, page_size, page_token| async move {
-            let request = a.request(v1::ListSessionsRequest { page_size, page_token, require_quorum: false });
+            let request =
+                a.request(v1::ListSessionsRequest { consistency, page_size, page_token, require_quorum: false });
             a.sessions().list_sessions(request).await
         })
         .await
     }
 
-    /// Returns one session, as the answering agent knows it.
+    /// Returns the current state of one session.
     ///
-    /// Does not block. Repeated when needed. Reasons: `BAD_REQUEST`, `SESSION_UNKNOWN`, `SESSION_ENDED`, `SESSION_LOST`,
+    /// Repeated when needed. Reasons: `BAD_REQUEST`, `SESSION_UNKNOWN`, `SESSION_ENDED`, `SESSION_LOST`,
     /// `NOT_SERVED`.
     pub async fn session(&self, session_id: &str) -> Result<v1::GetSessionResponse, Error> {
-        let message = v1::GetSessionRequest { session_id: session_id.to_owned(), require_quorum: false };
+        self.session_with(session_id, LookupOptions::new()).await
+    }
+
+    /// Like [`session`](Self::session), but can read from the agent's own copy.
+    pub async fn session_with(
+        &self,
+        session_id: &str,
+        options: LookupOptions,
+    ) -> Result<v1::GetSessionResponse, Error> {
+        let (session_id, consistency) = (session_id.to_owned(), options.consistency());
+        let message = v1::GetSessionRequest { session_id, consistency, require_quorum: false };
         self.unary(message, |a, r| async move { a.sessions().get_session(r).await }).await
     }
 

@@ -80,9 +80,9 @@ macro_rules! streamed {
 
 streamed! {
     locks.acquire_lock: AcquireLock(AcquireLockRequest) -> AcquireLockResponse;
-    locks.release_lock: ReleaseLock(ReleaseLockRequest) -> ReleaseLockResponse;
-    names.bind_name: BindName(BindNameRequest) -> BindNameResponse;
-    names.unbind_name: UnbindName(UnbindNameRequest) -> UnbindNameResponse;
+    locks.release_lock: ReleaseLock(ReleaseLockRequest, request_age) -> ReleaseLockResponse;
+    names.bind_name: BindName(BindNameRequest, request_age) -> BindNameResponse;
+    names.unbind_name: UnbindName(UnbindNameRequest, request_age) -> UnbindNameResponse;
     barriers.enter_barrier: EnterBarrier(EnterBarrierRequest) -> EnterBarrierResponse;
     barriers.leave_barrier: LeaveBarrier(LeaveBarrierRequest) -> LeaveBarrierResponse;
     values.get_value: GetValue(GetValueRequest) -> GetValueResponse;

@@ -72,11 +72,7 @@ impl Client {
         let request_id = request_id();
         let message =
             v1::DeleteValuesRequest { prefix, start_path, end_path, all, conditions, request_id, request_age: None };
-        self.unary(message, |a, mut r| async move {
-            r.get_mut().request_age = a.request_age();
-            a.values().delete_values(r).await
-        })
-        .await
+        self.unary_with(|a| a.delete_values(&message)).await
     }
 
     /// Sets and deletes several values: all of them, when all conditions hold, or none. The request id is filled in here.

@@ -11,7 +11,7 @@ use crate::error::{Error, OptionsError};
 use crate::watch::{self, ValueWatchOptions, Watch};
 
 impl Client {
-    /// Returns one durable value. The data is at least as recent as in all earlier responses.
+    /// Returns one durable value. The response has every change that was confirmed before.
     ///
     /// Repeated when needed. Reasons: `BAD_REQUEST`, `CLUSTER_STATE`, `QUORUM_LOST`.
     pub async fn value(&self, path: &str) -> Result<Option<v1::Value>, Error> {
