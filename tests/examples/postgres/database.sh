@@ -14,8 +14,7 @@ prepare_machines() {
   name_machines
   own_folder /var/lib/postgresql postgres
   own_folder /run/postgresql postgres
-  mount -t tmpfs -o mode=755 none /usr/local/sbin
-  cp "$EXAMPLE"/pg-{rewind,can-follow,score} /usr/local/sbin
+  install_role_scripts
 }
 
 # Creates the database on n1, and copies it. pgsqlms first promotes the copy that was last shut down as a primary.

@@ -9,5 +9,5 @@ define_services() {
     agent = '$R/fence_pdu'
     nodes = ['n1', 'n2', 'n3']
     plugs = { n1 = 'n1', n2 = 'n2', n3 = 'n3' }"
-  services | sed '/^\[services.pg]/a fencing = "required"' | apply
+  services | sed '/^fencing/d; /^\[services.pg]/a fencing = "required"' | apply
 }

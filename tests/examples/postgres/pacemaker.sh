@@ -5,7 +5,7 @@ export HAS_FENCING=true
 start_agent() {
   if [ -e "$R/writes" ]; then
     # Pacemaker leaves the return of a former primary to the operator.
-    on "$1" env OCF_RESKEY_bindir="$BIN" OCF_RESKEY_pgdata="$DATA" QUORATE_PROMOTED_NODES="$(primary)" pg-rewind &>>"$R/$1.log"
+    on "$1" env OCF_RESKEY_bindir="$BIN" OCF_RESKEY_pgdata="$DATA" QUORATE_PROMOTED_NODES="$(primary)" /usr/lib/quorate/pg-rewind &>>"$R/$1.log"
   fi
   on "$1" bash -c "mkdir -p /run/lock; corosync -f -c $R/corosync.conf &
     until corosync-cfgtool -s; do sleep .2; done; PCMK_logfile=$R/$1.disk/var/log/pacemaker/log pacemakerd" &>>"$R/$1.log" &
