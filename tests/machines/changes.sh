@@ -63,7 +63,7 @@ test_history_has_a_kill_after_the_stop_timeout() {
 
 services_test_history_has_a_kill_of_a_resource_without_quorum() {
   start_cluster
-  apply <<<"services.r = { ocf = { agent = 'lab:Resource', parameters.stop_delay = '2' }, $ON_N3 }"
+  apply <<<"services.r = { ocf = { agent = 'lab:Resource', parameters.stop_delay = '2' }, fencing = 'none', $ON_N3 }"
   cable n3 down
   await not on n3 test -e /run/resource
   cable n3 up

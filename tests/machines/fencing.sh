@@ -297,13 +297,18 @@ fencing_test_power_on_is_repeated_and_its_failure_fails_the_test() {
   exits 10 'n3 was switched off, but not on again' q fence test n3 --power-off --yes
 }
 
-fencing_test_plans_and_shutdown_announce_resets_by_the_watchdog() {
-  local devices="fencing.w = { watchdog = '/run/watchdog9', nodes = ['n3'] }"
+fencing_test_resets_by_the_watchdog_are_refused_or_announced() {
+  local devices="fencing.w = { watchdog = '/run/watchdog9', nodes = ['n3'] }" frozen
+  frozen="$(daemon db), fencing = 'required', without_quorum = 'freeze'"
   start_cluster
   watchdog n3 &
   q fence apply - --yes <<<"$devices"
-  exits 0 'a frozen instance' apply <<<"services.db = { $(daemon db), fencing = 'required', without_quorum = 'freeze' }"
-  exits 0 'a frozen instance' q fence apply - --dry-run <<<"$devices"
+  exits 2 'a frozen instance.*"node-reset"' apply <<<"services.db = { $frozen }"
+  q fence apply - --yes <<<'[fencing]'
+  apply <<<"services.db = { $frozen }"
+  exits 2 'a frozen instance.*"node-reset"' q fence apply - --yes <<<"$devices"
+  apply <<<"services.db = { $frozen, accept_risks = ['node-reset'] }"
+  q fence apply - --yes <<<"$devices"
   stuck_resource
   exits 10 'its watchdog resets the machine' q shutdown --yes
 }
@@ -396,9 +401,9 @@ fencing_test_resource_that_may_run_on_a_lost_node_starts_under_no_name() {
   says 'may still run on n3' q service move r n1
   q service remove r --yes
   says 'cannot be probed: n3; bring' apply <<<"services.s = { ocf.agent = 'lab:Resource', fencing = 'required' }"
-  exits 0 'cannot be probed: n3' q service apply - --yes <<<"services.s.ocf.agent = 'lab:Resource'"
+  exits 0 'cannot be probed: n3' q service apply - --yes <<<"services.s = { ocf.agent = 'lab:Resource', fencing = 'none' }"
   await says 'the removed service r may still run' q service why s
-  exits 0 't/0 .*only after the removed service r' q service apply - --yes <<<"services.t = { ocf.agent = 'lab:Resource', probe = false }"
+  exits 0 't/0 .*only after the removed service r' q service apply - --yes <<<"services.t = { ocf.agent = 'lab:Resource', fencing = 'none', probe = false }"
   await says 'the removed service r may still run' q service why t
   exits 10 'r/0 may still run on n3' q shutdown --yes
   not traced 'n[12] resource'

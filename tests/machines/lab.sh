@@ -63,6 +63,11 @@ name_machines() {
   printf '%s\n' '127.0.0.1 localhost' '10.0.0.1 n1' '10.0.0.2 n2' '10.0.0.3 n3' >"$R/hosts"
   mount --bind "$R/hosts" /etc/hosts
 }
+# Puts the role scripts where the package has them. Call it before the machines boot.
+install_role_scripts() {
+  install -D -t "$R/lib/quorate" "${BASH_SOURCE[0]%/*}"/../../server/packaging/roles/{pg-*,*-role}
+  mount -t overlay -o "lowerdir=$R/lib:/usr/lib" none /usr/lib
+}
 # lose NODE: the machine falls silent. Without its cable, its kernel cannot tell others that its processes have ended.
 lose() { cable "$1" down && power "$1" off; }
 # others NODE
@@ -167,6 +172,11 @@ apply() { q service apply - --yes --wait=90s; }
 runs_on() { is ".service | .state == \"ready\" and (.node_names[0] | test(\"$2\"))" service show "$1"; }
 # stage_is NODE STAGE
 stage_is() { is "any(.nodes[]; .node_name == \"$1\" and .stage == \"$2\")" fence list; }
+# confirm_loss NODE: waits until services need a proof of this node, and gives it as an operator does.
+confirm_loss() {
+  await stage_is "$1" blocked
+  await q fence confirm "$1" --yes
+}
 # traced PATTERN: matches the lines that daemon and Resource have written, joined by commas.
 traced() { says "$1" paste -sd, "$R/trace"; }
 # daemon NAME [SECONDS]: prints the key that runs the program `daemon`.

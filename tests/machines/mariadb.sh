@@ -31,6 +31,7 @@ create_mariadb() {
 database_test_mariadb_changes_roles() {
   create_mariadb
   changes_roles mariadb "ocf.agent = 'heartbeat:mysql'
+    accept_risks = ['lost-writes']
     ocf.parameters = { config = '/var/lib/mysql/node.cnf', replication_user = 'repl', replication_passwd = 'secret' }"
 }
 
@@ -48,7 +49,7 @@ prepare_mariadb_example() {
   name_machines
   start_cluster
   cp "$example/mariadb-role" "$R"
-  sed "s,mariadb-role,$R/&,; \$a preferred = ['n1']" "$example/services.toml" >"$R/mariadb.toml"
+  sed "s,/usr/lib/quorate,$R,; \$a preferred = ['n1']\nreplication = 'asynchronous'" "$example/services.toml" >"$R/mariadb.toml"
 }
 
 # Starts the example, and writes one row on n1.
@@ -112,6 +113,7 @@ mariadb_test_with_gtids_skips_no_write() {
   for node in n1 n3; do mariadb $node 'stop slave'; done
   for _ in 1 2 3; do mariadb_write n2 0; done
   lose n2
+  confirm_loss n2
   await has_roles n3 n1
   cable n2 up
   power n2 on
@@ -135,6 +137,7 @@ mariadb_test_keeps_writes_across_restarts() {
   for node in n1 n2 n3; do power $node off; done
   for node in n2 n3; do power $node on; done
   for node in n2 n3; do await mariadb_has $node 2; done
+  AT=n2 confirm_loss n1
   AT=n2 await promoted_node
   power n1 on
   await says '3/3 +ready' q service list

@@ -27,17 +27,17 @@ postgres_test_keeps_the_unlogged_rows_of_an_existing_database() {
   prepare_machines
   local -x OCF_RESKEY_bindir=$BIN OCF_RESKEY_pgdata=$R/n1.disk$DATA QUORATE_PROMOTED_NODES=''
   local -x OCF_RESKEY_start_opts="-c cluster_name='two words'"
-  exits 1 'has no database' /usr/local/sbin/pg-rewind
+  exits 1 'has no database' /usr/lib/quorate/pg-rewind
   as_postgres "$BIN/initdb" --no-sync "$OCF_RESKEY_pgdata"
   as_postgres "$BIN/postgres" --single -D "$OCF_RESKEY_pgdata" postgres <<<'create unlogged table t as select 1'
-  exits 1 'would empty its unlogged tables' /usr/local/sbin/pg-rewind
+  exits 1 'would empty its unlogged tables' /usr/lib/quorate/pg-rewind
   as_postgres touch "$OCF_RESKEY_pgdata"/{quorate-started,postmaster.pid}
-  /usr/local/sbin/pg-rewind
+  /usr/lib/quorate/pg-rewind
   [ ! -e "$OCF_RESKEY_pgdata/postmaster.pid" ]
   echo "recovery_target_time = '2020-01-01'" >>"$OCF_RESKEY_pgdata/postgresql.auto.conf"
-  exits 1 'would stop at its recovery_target_time' /usr/local/sbin/pg-rewind
+  exits 1 'would stop at its recovery_target_time' /usr/lib/quorate/pg-rewind
   echo 'shared_buffers = many' >>"$OCF_RESKEY_pgdata/postgresql.auto.conf"
-  exits 1 'configuration has an error.*shared_buffers' /usr/local/sbin/pg-rewind
+  exits 1 'configuration has an error.*shared_buffers' /usr/lib/quorate/pg-rewind
 }
 
 postgres_test_replicas_with_a_password_get_the_higher_limits_of_their_primary() {
@@ -85,7 +85,7 @@ postgres_test_keeps_a_primary_when_it_gets_the_score_command() {
   prepare_machines
   create_database
   start_cluster
-  services | grep -vE '^(score|pre_start|health) ' | apply
+  services | sed -E '/^(score|pre_start|health) /d; /^\[services.pg]/a accept_risks = ["lost-writes"]' | apply
   await promoted_on pg .
   await sql "$(promoted_node)" 'create table if not exists t (i int)'
   services | q service apply - --yes --wait=180s
@@ -142,13 +142,13 @@ postgres_test_switches_over_although_a_third_server_is_down_in_the_election() {
   start_cluster
   # This wrapper makes the server of one node seem down: pgsqlms has stored no figure, and pg-score cannot connect.
   # shellcheck disable=SC2016 # the wrapper expands it
-  install /dev/stdin /usr/local/sbin/crash-and-score <<<'#!/bin/sh
+  install /dev/stdin "$R/crash-and-score" <<<'#!/bin/sh
     if [ -n "$QUORATE_CANDIDATE" ] && rm /run/crash 2>/dev/null; then
       attrd_updater --name lsn_location-pg --delete
-      OCF_RESKEY_pgport=1 exec /usr/local/sbin/pg-score
+      OCF_RESKEY_pgport=1 exec /usr/lib/quorate/pg-score
     fi
-    exec /usr/local/sbin/pg-score'
-  services | sed s/pg-score/crash-and-score/ | apply
+    exec /usr/lib/quorate/pg-score'
+  services | sed "s,/usr/lib/quorate/pg-score,$R/crash-and-score," | apply
   await is_settled
   old=$(promoted_node) && new=$(others "$old" | sed -n 1p) && other=$(others "$old" | sed -n 2p)
   on "$other" touch /run/crash
@@ -261,7 +261,7 @@ postgres_test_changes_roles_without_its_archive_and_uses_it_for_a_stale_copy() {
   install -d -o postgres "$R/archive"
   {
     echo "archive_mode = on"$'\n'"archive_command = 'test ! -e $R/archive/%f && cp %p $R/archive'"$'\n'"wal_keep_size = 64MB"
-    sed -n "/^restore_command/s,YOUR COMMAND,while [ -e $R/hang ]; do sleep 1; done; cp $R/archive/%f %p,p" "$HERE/../../docs/guides/promoted-roles.md"
+    sed -n "/^restore_command/s,YOUR COMMAND,while [ -e $R/hang ]; do sleep 1; done; cp $R/archive/%f %p,p" "$HERE/../../docs/guides/postgresql.md"
   } | tee -a "$R"/n?.disk/var/lib/postgresql/node.conf
   start_cluster
   define_services
@@ -478,4 +478,67 @@ postgres_test_that_has_lost_a_log_file_does_not_delay_the_promotion() {
   q service start pg
   await says 'needs a part of the log from a primary' q history
   await says '^[12]$' sql "$old" "select count(*) from pg_stat_replication where sync_state = 'quorum'"
+}
+
+# set_on NODE SETTING: changes a setting of the server there.
+set_on() {
+  echo "$2" >>"$R/$1.disk/var/lib/postgresql/node.conf"
+  await sql "$1" 'select pg_reload_conf()'
+}
+
+postgres_test_whose_settings_would_lose_rows_is_reported_and_not_promoted() {
+  local old replica setting
+  load_example quorate
+  prepare_machines
+  set_up
+  await is_settled
+  old=$(promoted_node) && replica=$(others "$old" | sed -n 1p)
+  for setting in "synchronous_standby_names = "{"''","'*'","'ANY 1 (n1, n2, n3, backup)'"} 'synchronous_commit = '{local,off} 'fsync = off'; do
+    set_on "$replica" "$setting"
+    await says "$replica.*would lose confirmed rows.*${setting%% *}" q status
+    not q status --check
+    not q service switchover pg --to "$replica" --dry-run
+    set_on "$replica" "synchronous_standby_names = 'first 1 (\"n1\", N2, n3)'"$'\nsynchronous_commit = on\nfsync = on'
+    await q status --check
+  done
+  set_on "$replica" "recovery_end_command = ''"
+  await says "$replica.*lacks the settings" q status
+  set_on "$old" "synchronous_standby_names = 'db1, db2'"
+  await says "$old.*confirms no write" q status
+  promoted_on pg "$old"
+}
+
+postgres_test_on_two_nodes_writes_alone_only_on_request() {
+  local old new
+  export AWAIT_SECONDS=180 AT=n3
+  load_example quorate
+  prepare_machines
+  create_database
+  sed -i "s/n3,\|,n3//; \$a synchronous_standby_names = 'ANY 1 (n1, n2)'" "$R"/n[12].disk/var/lib/postgresql/node.conf
+  boot n3
+  QUORATE_VOTE=witness start_agent n3
+  start_cluster
+  services | sed 's/instances = 3/instances = 2/' | apply
+  await in_sync pg n1 n2
+  old=$(promoted_node) && new=$(others "$old" | sed -n 1p)
+  await sql "$old" 'create table if not exists t as select 1 as i'
+  lose "$old"
+  REPLICAS=1 await promoted_on pg "$new"
+  await says "$new.*confirms no write" q status
+
+  q drain "$old" --reason test
+  sql "$new" "alter system set synchronous_standby_names = ''"
+  sql "$new" 'select pg_reload_conf()'
+  await sql "$new" 'update t set i = 2'
+  cable "$old" up
+  power "$old" on
+  await q undrain "$old"
+  await says '^2$' sql "$old" 'table t'
+  says 'ANY 1' sql "$old" 'show synchronous_standby_names'
+  says "$new.*would lose confirmed rows" q status
+  in_sync pg "$new"
+  sql "$new" 'alter system reset synchronous_standby_names'
+  sql "$new" 'select pg_reload_conf()'
+  await in_sync pg n1 n2
+  await q status --check
 }

@@ -39,9 +39,8 @@ services_test_node_without_the_secret_probes_and_is_not_fenced_for_it() {
 test_probe_checks_a_stop_after_a_failed_start() {
   start_cluster
   on n3 touch /run/misconfigured
-  # This name makes it storage without fencing, whose runner believes the failed stop.
-  ln -s Resource "$OCF_ROOT/resource.d/lab/ZFS"
-  q service apply - --yes <<<"services.r = { ocf.agent = 'lab:ZFS', placement.preferred = ['n3'] }"
+  # Without fencing, its runner believes the failed stop.
+  q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'none', placement.preferred = ['n3'] }"
   await says 'r/0 fails to stop on n3' q history
   not traced resource
 }

@@ -1,6 +1,9 @@
 # shellcheck shell=bash
 # Promoted roles with unmodified resource agents (P1, P2, P6). tests/examples/postgres has more faults.
 
+# A resource agent without a score command must say how it replicates.
+ROLE_ON_N1="promoted = { preferred = ['n1'], replication = 'asynchronous' }"
+
 # promoted_on SERVICE PATTERN: succeeds if three replicas run, or $REPLICAS, and one is promoted on such a node.
 promoted_on() {
   is "[.recovery.replicas[] | select(.service == \"$1\")] | length == ${REPLICAS:-3} and
@@ -29,7 +32,7 @@ changes_roles() {
   apply <<<"[services.db]
     placement.instances = 3
     health.interval = '2s'
-    promoted = { preferred = ['n1'] }
+    promoted.preferred = ['n1']
     $2"
   writes_on n1 1
 
@@ -38,6 +41,7 @@ changes_roles() {
 
   exits 0 . q service switchover db --to n2 --dry-run
   lose n3
+  confirm_loss n3
   REPLICAS=2 await promoted_on db 'n[12]'
   node=$(promoted_node)
   await has_roles "$node" "$(others n3 | grep -v "$node")"
@@ -76,7 +80,7 @@ test_resource_that_cannot_be_demoted_is_stopped() {
 [ "$1" != demote ] && exec /usr/lib/ocf/resource.d/pacemaker/Stateful "$1"
 END
   start_cluster
-  apply <<<"services.db = { ocf.agent = 'lab:Stubborn', placement.instances = 3, promoted.preferred = ['n1'] }"
+  apply <<<"services.db = { ocf.agent = 'lab:Stubborn', placement.instances = 3, $ROLE_ON_N1 }"
   KIND=stateful await has_roles n1 n2 n3
   q service switchover db --to n2
   KIND=stateful await has_roles n2 n1 n3
@@ -128,7 +132,8 @@ END
   apply <<<"[services.db]
     ocf.agent = 'lab:Hanging'
     placement.instances = 3
-    promoted = { preferred = ['n1'], demote_timeout = '6s' }"
+    fencing = 'none'
+    promoted = { preferred = ['n1'], replication = 'asynchronous', demote_timeout = '6s' }"
   KIND=stateful await has_roles n1 n2 n3
   on n1 sh -c 'touch /run/hang'
   q service switchover db --to n2
@@ -144,7 +149,7 @@ roles_test_daemon_that_was_restarted_by_hand_ends_only_by_its_resource_agent() {
 exec /usr/lib/ocf/resource.d/pacemaker/Stateful "$1"
 END
   start_cluster
-  apply <<<"services.db = { ocf.agent = 'lab:Daemon', placement.instances = 3, health.interval = '1s', promoted.preferred = ['n1'] }"
+  apply <<<"services.db = { ocf.agent = 'lab:Daemon', placement.instances = 3, health.interval = '1s', $ROLE_ON_N1 }"
   KIND=stateful await has_roles n1 n2 n3
   q maintenance on --service db --reason test
   on n1 pkill -fx 'sleep 1000'
@@ -182,8 +187,6 @@ roles_test_slow_demotion_missing_score_and_risky_definitions_are_explained() {
   on n2 rm /run/hang
   await promoted_on db n2
 
-  says 'off without a demotion' q service apply - --dry-run \
-    <<<"services.vip = { command = ['true'], placement.with = 'db:promoted', fencing = 'required', fence_on_stop_failure = true }"
   q maintenance on --node n1 --reason test
   q maintenance on --node n3 --reason test
   await says '^! db cannot fail over' q status
@@ -193,7 +196,7 @@ roles_test_slow_demotion_missing_score_and_risky_definitions_are_explained() {
   await says 'no score \(.*its disk is missing' q service switchover db --to n3 --dry-run
 
   q service apply - --yes <<<"services.web = { command = ['true'], ticket = 'shop' }"
-  says 'tokens fall' q service apply - --dry-run <<<"services.web = { command = ['true'] }"
+  exits 2 'tokens fall.*"falling-tokens"' q service apply - --dry-run <<<"services.web = { command = ['true'] }"
 }
 
 test_slow_stops_of_a_role_and_its_replica_end_after_a_killed_agent() {
@@ -204,7 +207,7 @@ case $1 in demote | stop) sleep 3 ;; esac
 exec /usr/lib/ocf/resource.d/pacemaker/Stateful "$1"
 END
   start_cluster
-  apply <<<"services.db = { ocf.agent = 'lab:Slow', fencing = 'required', placement.instances = 3, promoted.preferred = ['n1'] }"
+  apply <<<"services.db = { ocf.agent = 'lab:Slow', placement.instances = 3, $ROLE_ON_N1 }"
   KIND=stateful await has_roles n1 n2 n3
   signal_agent n1 KILL
   AT=n2 REPLICAS=2 await promoted_on db 'n[23]'
@@ -290,7 +293,7 @@ roles_test_missing_successor_is_reported_and_a_hanging_follow_ends() {
     score = ['sh', '-c', 'cat $R/\$QUORATE_NODE.score']
     preferred = ['n1']
     promote_timeout = '30m'
-    min_ready = 2"
+    replication = 'synchronous'"
   not says 'cannot fail over' q status
   says 'cannot fail over' q maintenance on --node n3 --reason test
   q maintenance off --node n3
@@ -303,19 +306,19 @@ roles_test_missing_successor_is_reported_and_a_hanging_follow_ends() {
   AT=n2 await says 'switchover db --force' q service why db
 }
 
-roles_test_move_waits_for_its_own_replica_and_growth_is_reported() {
+roles_test_move_waits_for_its_own_replica_and_growth_is_refused() {
   local instance
   database() {
     echo "[services.db]
       $(daemon db)
       placement = { instances = $1, preferred = ['n1', 'n2'] }
-      promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'cat $R/\$QUORATE_NODE.score'], min_ready = $2 }"
+      promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'cat $R/\$QUORATE_NODE.score'], min_ready = $2, replication = 'synchronous' }"
   }
   start_cluster
   echo 9 >"$R/n1.score" && echo 5 | tee "$R"/n{2,3}.score
   database 2 2 | apply
-  database 3 2 | says 'unless promoted.min_ready is 3' q service apply - --dry-run
-  database 3 3 | not says 'unless promoted.min_ready' q service apply - --dry-run
+  database 4 2 | exits 2 'set promoted.min_ready.* 3.*"lost-writes"' q service apply - --dry-run
+  database 4 3 | q service apply - --dry-run
   sentinel n1
   instance=db/$(q -o json recovery | jq '.recovery.instances[] | select(.service == "db" and .node_name == "n2").instance')
   q service move "$instance" n3
@@ -334,14 +337,15 @@ redis_has() { says "^$2$" on "$1" redis-cli scard numbers; }
 database_test_redis_changes_roles() {
   own_folder /var/lib/redis redis
   printf '%s\n' 'dir /var/lib/redis' 'protected-mode no' 'repl-diskless-sync-delay 0' >"$R/redis.conf"
-  changes_roles redis "ocf = { agent = 'heartbeat:redis', parameters.config = '$R/redis.conf' }"
+  changes_roles redis "ocf = { agent = 'heartbeat:redis', parameters.config = '$R/redis.conf' }
+    accept_risks = ['lost-writes', 'several-primaries']"
 }
 
 install_redis_role() { cp "$HERE/../examples/redis/redis-role" "$R"; }
 # redis_of_the_guide ENVIRONMENT: prints the guide's definition with these entries in `environment`.
 redis_of_the_guide() {
-  sed -n '/test: file redis.toml/,/^min_ready/p' "$HERE/../../docs/guides/promoted-roles.md" |
-    sed "1,2d; s,redis-role,$R/&,; s|REDISCLI_AUTH = \"\"|$1|"
+  sed -n '/test: file redis.toml/,/^min_ready/p' "$HERE/../../docs/guides/redis.md" |
+    sed "1,2d; s,/usr/lib/quorate,$R,; s|REDISCLI_AUTH = \"\"|$1|"
 }
 
 redis_test_agent_with_the_script_starts_unpromoted_and_keeps_the_time() {
@@ -353,12 +357,12 @@ redis_test_agent_with_the_script_starts_unpromoted_and_keeps_the_time() {
   install_redis_role
   own_folder /var/lib/redis redis
   for node in n1 n2 n3; do
-    printf '\n%s' 'dir /var/lib/redis' 'logfile log' 'protected-mode no' 'repl-diskless-sync-delay 0' 'appendonly yes' {requirepass,masterauth}' secret' \
-      >"$R/$node.disk/var/lib/redis/redis.conf"
+    printf '\n%s' 'dir /var/lib/redis' 'logfile log' 'protected-mode no' 'repl-diskless-sync-delay 0' 'appendonly yes' 'appendfsync always' \
+      {requirepass,masterauth}' secret' >"$R/$node.disk/var/lib/redis/redis.conf"
   done
   name_machines
   start_cluster
-  says 'starts each instance writable' q service apply - --dry-run <<<"$definition"
+  exits 2 'starts each instance writable.*"several-primaries"' q service apply - --dry-run <<<"$definition"
   apply <<<"$definition"$'\n'"promoted.pre_start = ['$R/redis-role', 'pre-start']"
   export REDISCLI_AUTH=secret
   KIND=redis writes_on n1 1
@@ -389,7 +393,7 @@ redis_test_script_tells_two_databases_apart() {
   install_redis_role
   own_folder /var/lib/redis redis
   for node in n1 n2 n3; do install -d -o redis "$R/$node.disk/var/lib/redis/"{a,b}; done
-  printf '%s\n' 'dir "/var/lib/redis/a"' 'protected-mode no' 'appendonly yes' >"$R/common.conf"
+  printf '%s\n' 'dir "/var/lib/redis/a"' 'protected-mode no' 'appendonly yes' 'appendfsync always' >"$R/common.conf"
   printf '%s\n' "include $R/common.conf" 'port 6380' 'replicaof 127.0.0.1 1' >"$R/a.conf"
   name_machines
   start_cluster
@@ -419,7 +423,7 @@ redis_test_agent_survives_a_rewrite_of_its_settings_and_leaves_a_primary_that_ca
   apply <<<"[services.db]
     ocf = { agent = 'heartbeat:redis', parameters.config = '/var/lib/redis/redis.conf' }
     placement.instances = 3
-    promoted = { score = ['$R/redis-role', 'score'], pre_start = ['$R/redis-role', 'pre-start'] }"
+    promoted = { score = ['$R/redis-role', 'score'], pre_start = ['$R/redis-role', 'pre-start'], replication = 'asynchronous' }"
   export REDISCLI_AUTH=secret
   old=$(promoted_node)
   KIND=redis writes_on "$old" 1
@@ -438,7 +442,7 @@ redis_test_keeps_replicated_writes_while_all_disks_are_full() {
   name_machines
   start_cluster
   export REDISCLI_AUTH=secret
-  redis_of_the_guide "REDISCLI_AUTH = 'secret'" | apply
+  redis_of_the_guide "REDISCLI_AUTH = 'secret'" | sed '$a replication = "asynchronous"' | apply
   await is '[.recovery.replicas[] | select(.score and (.out_of_sync | not))] | length == 3' recovery
   old=$(promoted_node)
   await says 'state=online.*state=online' on "$old" sh -c 'redis-cli info replication | xargs'
@@ -465,7 +469,13 @@ redis_test_script_stamps_only_its_primary() {
   export REDISCLI_AUTH=secret
   role start &
   await says '^1$' role score
-  on n1 redis-cli config set busy-reply-threshold 1
+  QUORATE_REPLICATION=synchronous exits 1 'cannot be "synchronous"' role score
+  on n1 redis-cli config set appendfsync everysec
+  exits 1 'would lose confirmed writes' role score
+  QUORATE_REPLICATION=asynchronous role score
+  on n1 redis-cli config set appendfsync always no-appendfsync-on-rewrite yes
+  exits 1 'would lose confirmed writes' role score
+  on n1 redis-cli config set no-appendfsync-on-rewrite no busy-reply-threshold 1
   export QUORATE_HAS_ROLE=1
   role promote
   score=$(on n1 redis-cli get quorate:time)
@@ -556,6 +566,27 @@ redis_test_script_ranks_a_primary_first_that_has_refused_its_stamps() {
   await has_stamp
 }
 
+redis_test_script_ranks_a_crashed_primary_above_its_replicas() {
+  local score
+  role() { on n1 sh "$R/redis-role" "$@"; }
+  install_redis_role
+  own_folder /var/lib/redis redis
+  power n1 on
+  export REDISCLI_AUTH=secret
+  role start &
+  await role ready
+  QUORATE_HAS_ROLE=1 role promote
+  # Without the clock, the writes share the second of the last stamp.
+  on n1 pkill -f 'redis-role start'
+  on n1 redis-cli -r 100 incr key
+  score=$(role score)
+  on n1 pkill -KILL redis-server
+  await not on n1 pgrep redis-server
+  role start &
+  await role ready
+  (($(role score) >= score))
+}
+
 redis_test_script_keeps_its_time_running_after_a_clock_was_set_back() {
   local time=$((EPOCHSECONDS + 3600))
   role() { on n1 env QUORATE_HAS_ROLE=1 sh "$R/redis-role" "$@"; }
@@ -596,7 +627,10 @@ redis_test_script_gives_no_score_without_its_time() {
   exits 1 'cannot write the key' role score
   on n1 redis-cli config set min-replicas-to-write 0
   (($(role score) > 1 << 31))
-  on n1 redis-cli config set appendonly no
+  on n1 redis-cli config set min-replicas-to-write 1
+  role score
+  await says 'confirms no write' role score
+  on n1 redis-cli config set min-replicas-to-write 0 appendonly no
   await role score
   says '^yes$' on n1 redis-cli config get appendonly
 }
@@ -726,7 +760,7 @@ case $1,$OCF_RESKEY_CRM_meta_notify_type,$OCF_RESKEY_CRM_meta_notify_operation,$
 esac
 END
   start_cluster
-  apply <<<"services.db = { ocf.agent = 'lab:Waiting', placement.instances = 3, promoted.preferred = ['n1'] }"
+  apply <<<"services.db = { ocf.agent = 'lab:Waiting', fencing = 'none', placement.instances = 3, $ROLE_ON_N1 }"
   q service switchover db --to n3
   await on n1 pgrep -fx 'sleep 9999'
   lose n3
@@ -739,8 +773,9 @@ roles_test_failover_that_waits_for_a_maintenance_is_explained() {
   echo 1 | tee "$R"/n{1,2,3}.score
   apply <<<"[services.db]
     command = ['sleep', 'infinity']
+    fencing = 'none'
     placement.instances = 3
-    promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'cat $R/\$QUORATE_NODE.score'], preferred = ['n3'], max_lag = '1h' }"
+    promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'cat $R/\$QUORATE_NODE.score'], preferred = ['n3'], max_lag = '1h', replication = 'asynchronous' }"
   await in_sync db n1 n2 n3
   echo 2 | tee "$R"/n{2,3}.score
   await says 'n1 1, n2 2, n3 2' q service why db
@@ -763,6 +798,7 @@ roles_test_obstacles_to_a_switchover_are_explained() {
     demote = ['true']
     score = ['echo', '1']
     is_promoted = ['/mistyped']
+    replication = 'synchronous'
     preferred = ['n1']"
   await says '! the role of db on n. is unknown: .*/mistyped' q status
   exits 5 'vip cannot run on n3' q service switchover db --to n3 --dry-run
@@ -848,7 +884,7 @@ roles_test_replica_that_has_missed_writes_waits_for_the_lost_primary() {
   apply <<<"[services.db]
     command = ['sleep', '9999']
     placement = { instances = 2, preferred = ['n1', 'n2'] }
-    promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'cat $R/\$QUORATE_NODE.data'], preferred = ['n2'] }"
+    promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'cat $R/\$QUORATE_NODE.data'], preferred = ['n2'], replication = 'synchronous' }"
   q drain n1 --reason test
   echo 2 >"$R/n2.data"
   await says 'scores: n2 2$' q service why db
@@ -908,7 +944,7 @@ roles_test_manual_failover_names_the_confirmations_of_the_role_and_of_its_replic
     $(daemon db)
     failover = 'manual'
     placement.instances = 3
-    promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'], preferred = ['n3'] }"
+    promoted = { promote = ['true'], demote = ['true'], score = ['echo', '1'], preferred = ['n3'], replication = 'asynchronous' }"
   await in_sync db n1 n2 n3
   lose n3
   await says 'quorate free _quorate/services/db:promoted/0' q service why db

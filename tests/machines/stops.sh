@@ -149,7 +149,7 @@ test_failed_stop_command_of_a_unit_is_no_proof() {
 services_test_failed_stop_command_of_a_later_member_is_no_proof() {
   failed_stop_command_is_no_proof fs <<<"groups.g = ['fs', 'volume']
     services.fs = { command = ['sleep', '1d'], fencing = 'required', placement.preferred = ['n3'] }
-    services.volume.systemd = 'volume.service'"
+    services.volume = { systemd = 'volume.service', fencing = 'none' }"
 }
 
 require_fencing_by_last_member() {
@@ -158,7 +158,7 @@ require_fencing_by_last_member() {
 services_test_running_unit_learns_that_its_group_requires_fencing() {
   failed_stop_command_is_no_proof fs require_fencing_by_last_member <<<"groups.g = ['fs', 'volume']
     services.fs = { command = ['sleep', '1d'], placement.preferred = ['n3'] }
-    services.volume.systemd = 'volume.service'"
+    services.volume = { systemd = 'volume.service', fencing = 'none' }"
 }
 
 services_test_unit_that_has_failed_before_its_probe_is_not_released() {
@@ -212,7 +212,7 @@ services_test_probe_of_a_unit_needs_the_bus() {
 
 services_test_failed_stop_command_of_a_daemon_is_no_proof_unless_it_has_crashed() {
   start_cluster_with_systemd
-  exits 0 'kills its unit after 10 s' apply <<<"services.store = { systemd = 'store.service', fencing = 'required', placement.preferred = ['n3'] }"
+  apply <<<"services.store = { systemd = 'store.service', fencing = 'required', placement.preferred = ['n3'] }"
   on n3 systemctl kill --signal KILL store
   await says 'store/0 failed on n3, and restarts' q history
   await runs_on store n3

@@ -46,8 +46,7 @@ ocf = { agent = 'heartbeat:IPaddr2', parameters = { ip = '10.0.0.100', cidr_netm
 END
   start_cluster
   watch_mounts &
-  exits 0 'fs is storage without fencing' apply <"$R/group.toml"
-  says 'fs is storage without fencing' q status
+  exits 0 'quorate fence confirm' apply <"$R/group.toml"
   await sql 'create table rows as select 1 as n'
   ROWS=1
 }
@@ -90,7 +89,7 @@ END
   openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -noenc -subj /CN=bmc -out "$R/redfish.pem" -keyout "$R/redfish.key"
   python3 "$HERE/redfish.py" "$R" 2>/dev/null &
   echo sesame >"$R/password"
-  says 'fs uses storage, and requires fencing' q fence apply - --yes <<END
+  q fence apply - --yes <<END
 [fencing.ipmi]
 agent = 'fence_ipmilan'
 nodes = ['n3']
@@ -150,6 +149,24 @@ start_file_system() {
   start_cluster
   apply <<<"services.fs = { $(file_system "$R/mnt"), fencing = 'required', $ON_N3 }"
 }
+
+test_file_system_waits_for_a_proof_by_default() {
+  make_disk
+  start_cluster
+  watch_mounts &
+  sentinel n3
+  apply <<<"services.fs = { $(file_system "$R/mnt" | sed "s/fstype/force_unmount = 'false', &/"), $ON_N3 }"
+  keep_busy n3
+  cable n3 down
+  await runs_on sentinel 'n[12]'
+  await stage_is n3 blocked
+  says '^n3$' echo "$(mounts | paste -sd,)"
+  power n3 off
+  confirm_loss n3
+  await runs_on fs 'n[12]'
+  [ ! -e "$R/twice" ]
+}
+
 # stays_until PATTERN COMMAND...: the stop of fs on n3 fails with such a reason, until the command has run there.
 stays_until() {
   q service move fs n1
