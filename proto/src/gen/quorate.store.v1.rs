@@ -249,9 +249,6 @@ pub struct Credentials {
     /// Whether it is on the machine of the agent that it called.
     #[prost(bool, tag = "8")]
     pub local: bool,
-    /// Whether it has the rights of the group `quorate` there.
-    #[prost(bool, tag = "9")]
-    pub in_group: bool,
 }
 impl ::prost::Name for Credentials {
     const NAME: &'static str = "Credentials";

@@ -94,7 +94,10 @@ async fn an_agent_does_not_start_with_files_that_peers_would_refuse() {
     let only_ca = vec!["--peer-tls-ca=/nowhere".to_owned()];
     let missing = vec!["--api-tls-certificate=/nowhere".to_owned(), "--api-tls-key=/nowhere".to_owned()];
     let wrong_usage = "a node's certificate must be for both serverAuth and clientAuth";
+    let readable = ours.node("g");
+    fs::set_permissions(&readable.key, fs::Permissions::from_mode(0o644)).unwrap();
     for (label, flags, texts) in [
+        ("g", peer(readable), vec!["g.key cannot be used: all users may read"]),
         ("a", peer(ours.issue(&expired(node("a")))), vec!["tls.peer", "a.pem cannot be used: it is expired"]),
         ("b", peer(ours.node("other")), vec!["it is for other, localhost, and this node is b"]),
         ("c", peer(theirs.node("c")), vec!["c.pem cannot be used: it is not signed by", "ca.pem"]),
@@ -183,14 +186,12 @@ async fn reason_for_untrusted_peer_shows_in_links() {
 }
 
 #[tokio::test]
-async fn bad_new_certificate_is_ignored_and_readable_key_warns() {
+async fn bad_new_certificate_is_ignored() {
     let certificates = Certificates::new("ours");
     let mut plan = plan(2, &certificates);
     let pair = certificates.node("n1");
-    fs::set_permissions(&pair.key, fs::Permissions::from_mode(0o644)).unwrap();
     plan.specs()[0].flags = certificates.peer_flags(&pair).to_vec();
     let mut cluster = plan.form().await;
-    cluster.agent("n1").wait_for_log(&["WARN", "everybody on this machine can use this private key", "644"]).await;
     let baseline = StabilityCheck::start(&cluster).await;
     let good = fs::read_to_string(&pair.certificate).unwrap();
     fs::write(&pair.certificate, &good[..good.len() / 2]).unwrap();
@@ -203,4 +204,21 @@ async fn bad_new_certificate_is_ignored_and_readable_key_warns() {
     fresh.wait_for_log(&["WARN", "refused by a peer", "WrongCluster"]).await;
     cluster.agent("n1").wait_for_log(&["WARN", "cannot be used: the last good ones stay", "it is cut off"]).await;
     baseline.verify(&cluster).await;
+}
+
+#[tokio::test]
+async fn a11_evicted_node_is_refused_under_another_name_of_its_certificate() {
+    let certificates = Certificates::new("ours");
+    let mut subject = node("n3");
+    subject.hosts.push("n3.example.org".into());
+    let flags = certificates.peer_flags(&certificates.issue(&subject)).to_vec();
+    let mut cluster = plan(2, &certificates).form().await;
+    cluster.add("n3", |spec| spec.flags.clone_from(&flags)).wait_for_members(&["n1", "n2", "n3"]).await;
+    let evict = quorate_tests::Cli::new([cluster.agent("n1").socket()]);
+    wait_until("n3 is evicted", async || evict.run(&["evict", "n3", "--reason=stolen", "--yes"]).await.code == 0).await;
+    cluster.agree(&["n1", "n2"]).await;
+
+    let alias = cluster.add("n3.example.org", |spec| spec.flags.clone_from(&flags));
+    cluster.agent("n1").wait_for_log(&["WARN", "revoked"]).await;
+    alias.wait_for_members(&["n3.example.org"]).await;
 }

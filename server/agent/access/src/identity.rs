@@ -42,11 +42,11 @@ impl VerifiedCredentials {
     /// Encodes the credentials as a header for the agent that holds the seat.
     #[must_use]
     pub fn encode(&self) -> String {
-        let Credentials { shows, address, is_owner, is_local, is_in_group, is_unix_socket, proven, weak, strict } =
+        let Credentials { shows, address, is_owner, is_local, is_in_group: _, is_unix_socket, proven, weak, strict } =
             (*self.0).clone();
         let (shows, address) = (shows.iter().map(ToString::to_string).collect(), address.to_string());
-        let (owner, local, in_group, socket) = (is_owner, is_local, is_in_group, is_unix_socket);
-        let message = pb::Credentials { shows, address, owner, socket, proven, weak, strict, local, in_group };
+        let (owner, local, socket) = (is_owner, is_local, is_unix_socket);
+        let message = pb::Credentials { shows, address, owner, socket, proven, weak, strict, local };
         BASE64_STANDARD.encode(message.encode_to_vec())
     }
 
@@ -54,9 +54,9 @@ impl VerifiedCredentials {
     #[must_use]
     pub fn decode(header: &[u8]) -> Option<Self> {
         let message = pb::Credentials::decode(BASE64_STANDARD.decode(header).ok()?.as_slice()).ok()?;
-        let pb::Credentials { shows, address, owner, socket, proven, weak, strict, local, in_group } = message;
+        let pb::Credentials { shows, address, owner, socket, proven, weak, strict, local } = message;
         let (shows, address) = (shows.into_iter().map(Arc::from).collect(), address.into());
-        let (is_owner, is_local, is_in_group, is_unix_socket) = (owner, local, in_group, socket);
+        let (is_owner, is_local, is_in_group, is_unix_socket) = (owner, local, false, socket);
         Some(Self(Arc::new(Credentials {
             shows,
             address,

@@ -306,14 +306,14 @@ impl Permit {
     }
 
     /// Returns the caller's credentials for the level above `site`. They show only the caller's account in this site:
-    /// users, keys and certificates of different sites are unrelated.
+    /// users, groups, keys and certificates of different sites are unrelated.
     #[must_use]
     pub fn credentials_for_upper_level(&self, site: &str) -> VerifiedCredentials {
         let verified = self.with_state(|call| {
-            let Subject { ref account, superuser, is_in_group, weak, .. } = call.subject;
+            let Subject { ref account, superuser, weak, .. } = call.subject;
             let shows = [format!("site:{site}/{account}").into(), format!("account:{account}").into()].into();
             let credentials = (*call.credentials).clone();
-            VerifiedCredentials(Arc::new(Credentials { shows, is_owner: superuser, is_in_group, weak, ..credentials }))
+            VerifiedCredentials(Arc::new(Credentials { shows, is_owner: superuser, is_in_group: false, weak, ..credentials }))
         });
         verified.unwrap_or_default()
     }

@@ -64,6 +64,7 @@ fn load_peer_configs(
     node: &NodeName,
     known: &KnownCertificates,
 ) -> Result<PeerConfigs, FileError> {
+    secret::check_private(&pair.key)?;
     let (roots, certified) = (roots(ca)?, certified(pair)?);
     // A cluster whose certificates name no purposes goes on working.
     let needs_usage = certified.cert.first().is_some_and(has_extended_key_usage);

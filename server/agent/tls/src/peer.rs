@@ -1,11 +1,12 @@
 //! TLS between nodes: the source of the certificates, and whether plain text is still allowed.
 
-use std::{path::Path, sync::Arc};
+use std::{collections::BTreeSet, path::Path, sync::Arc};
 
 use quorate_agent_config::{PeerMode, PeerTlsConfig, TlsConfig};
-use quorate_core::types::NodeName;
+use quorate_core::{types::NodeName, wire::Eviction};
 use quorate_tls::{FileError, Pair, Renewed};
-use rustls::{ClientConfig, ServerConfig};
+use rustls::{ClientConfig, ServerConfig, pki_types::CertificateDer};
+use tokio::sync::watch;
 
 use super::{ChainExpiry, KnownCertificates, PeerConfigs, issued, load_peer_configs, secret::ClusterSecret};
 use crate::{Credentials, SetupError};
@@ -15,6 +16,8 @@ use crate::{Credentials, SetupError};
 pub struct PeerTls {
     source: Source,
     mode: PeerMode,
+    node: NodeName,
+    evicted: watch::Sender<BTreeSet<String>>,
 }
 
 #[derive(Clone, Debug)]
@@ -42,7 +45,7 @@ impl PeerTls {
             }
             None => return Ok(None),
         };
-        Ok(Some(Self { source, mode: config.peer_mode }))
+        Ok(Some(Self { source, mode: config.peer_mode, node: node.clone(), evicted: <_>::default() }))
     }
 
     /// Reads the files and checks that other nodes will trust this one. TLS is required.
@@ -52,9 +55,38 @@ impl PeerTls {
     pub fn load(config: &PeerTlsConfig, node: &NodeName, known: &KnownCertificates) -> Result<Self, FileError> {
         let PeerTlsConfig { certificate, key, ca } = config.clone();
         let files = [certificate.clone(), key.clone(), ca.clone()];
-        let (pair, node, known) = (Pair { certificate, key }, node.clone(), known.clone());
-        let ends = Renewed::new(files, move || load_peer_configs(&pair, &ca, &node, &known))?;
-        Ok(Self { source: Source::Files(ends), mode: PeerMode::Require })
+        let (pair, name, known) = (Pair { certificate, key }, node.clone(), known.clone());
+        let ends = Renewed::new(files, move || load_peer_configs(&pair, &ca, &name, &known))?;
+        Ok(Self { source: Source::Files(ends), mode: PeerMode::Require, node: node.clone(), evicted: <_>::default() })
+    }
+
+    /// Sets all evictions that the node knows.
+    pub fn set_evictions(&self, evictions: &[Eviction]) {
+        let evicted = evictions.iter().filter(|entry| entry.evicted);
+        self.evicted.send_replace(evicted.map(|entry| entry.name.to_string()).collect());
+        self.credentials().inspect(|credentials| credentials.set_evictions(evictions));
+    }
+
+    /// Returns whether a certificate with these names is that of an evicted node (A11), apart from the name `except`. One that
+    /// also names this node is shared by the cluster, and tells no machine from another.
+    #[must_use]
+    pub fn is_evicted(&self, names: &[String], except: &str) -> bool {
+        let evicted = self.evicted.borrow();
+        names.iter().any(|name| name != except && evicted.contains(name))
+            && names.iter().all(|name| name != self.node.as_str())
+    }
+
+    /// Waits until the peer with these names and this certificate is evicted, or the secret that has admitted it ends.
+    pub async fn until_revoked(&self, names: &[String], certificate: Option<&CertificateDer<'_>>) {
+        let mut changes = self.evicted.subscribe();
+        let eviction = async { while !self.is_evicted(names, "") && changes.changed().await.is_ok() {} };
+        match self.credentials().zip(certificate) {
+            Some((credentials, certificate)) => tokio::select! {
+                () = eviction => {}
+                () = credentials.until_refused(certificate) => {}
+            },
+            None => eviction.await,
+        }
     }
 
     /// Returns the mode, which says whether plain text is still allowed.

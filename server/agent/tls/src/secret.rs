@@ -81,6 +81,14 @@ pub fn mark_ended(path: &Path, id: &[u8]) -> io::Result<()> {
     draft.commit(true)
 }
 
+/// Refuses a file that admits a node, if all users can use it.
+pub(crate) fn check_private(path: &Path) -> Result<(), FileError> {
+    if path.metadata().is_ok_and(|file| file.mode() & OTHERS_MAY_READ_OR_WRITE != 0) {
+        return Err(unusable(path, &"all users may read or change it, and so become root of the cluster: run `chmod 600` on it"));
+    }
+    Ok(())
+}
+
 fn mark_path(secret: &Path) -> PathBuf {
     secret.with_added_extension("ended")
 }
@@ -92,12 +100,7 @@ impl ClusterSecret {
     /// [`FileError`] when the file cannot be read, has no secret, or is open to all users.
     pub fn load(path: &Path) -> Result<Option<Self>, FileError> {
         let text = read_file(path)?;
-        if path.metadata().is_ok_and(|file| file.mode() & OTHERS_MAY_READ_OR_WRITE != 0) {
-            return Err(unusable(
-                path,
-                &"all users may read or change it, and so become root of the cluster: run `chmod 600` on it",
-            ));
-        }
+        check_private(path)?;
         let mark = fs::read_to_string(mark_path(path)).unwrap_or_default();
         Ok(Some(Self::new(&text)).filter(|secret| mark.trim() != x509::hex(&secret.id())))
     }

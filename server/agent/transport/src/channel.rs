@@ -176,17 +176,20 @@ impl Shared {
     fn check_peer_name(&self, frame: &Frame, remote: &RemoteEnd) -> Option<Fault> {
         let (Frame::Hello(hello) | Frame::Welcome(hello)) = frame else { return None };
         let claimed = hello.identity.name.as_str();
-        match &remote.names {
+        // The core refuses the claimed name itself, and says why.
+        let is_evicted = |names| self.connector.tls.as_ref().is_some_and(|tls| tls.is_evicted(names, claimed));
+        let fault = match remote.names.as_deref() {
             Some(names) if names.iter().all(|name| name != claimed) => {
-                let fault = Fault::WrongNode { said: claimed.to_owned(), names: names.to_vec() };
-                self.refusals.record_untrusted(&remote.address, &fault);
-                Some(fault)
+                Fault::WrongNode { said: claimed.to_owned(), names: names.to_vec() }
             }
+            Some(names) if is_evicted(names) => Fault::Revoked,
             _ => {
                 self.refusals.clear(&remote.address);
                 self.clear_outdated(&remote.address);
-                None
+                return None;
             }
-        }
+        };
+        self.refusals.record_untrusted(&remote.address, &fault);
+        Some(fault)
     }
 }

@@ -56,7 +56,6 @@ pub use limits::{AdmissionFlag, ConnectionLimits, RefusalCounters};
 pub use ping::Pinger;
 use queue::SendQueue;
 use quorate_agent_host::{logging::Throttle, problems::Problems};
-use quorate_agent_tls::PeerTls;
 use quorate_core::{
     Event,
     types::{Address, ConnId, Loss, Network},
@@ -192,8 +191,8 @@ impl Transport {
 
 impl Connections for Transport {
     fn set_evictions(&mut self, evictions: &[Eviction]) {
-        if let Some(credentials) = self.shared.connector.tls.as_ref().and_then(PeerTls::credentials) {
-            credentials.set_evictions(evictions);
+        if let Some(tls) = &self.shared.connector.tls {
+            tls.set_evictions(evictions);
         }
     }
 

@@ -1,6 +1,6 @@
 //! The server side of `PeerService`, for one connection.
 
-use std::sync::{Arc, atomic::Ordering};
+use std::{future::pending, sync::{Arc, atomic::Ordering}};
 
 use futures_util::{StreamExt, stream::BoxStream};
 use quorate_core::types::{ConnId, Network};
@@ -38,6 +38,21 @@ impl PeerServer {
             return Err(Status::unauthenticated("a caller without a certificate can only join"));
         }
         Ok(())
+    }
+
+    /// Refuses an evicted caller. Returns a future that ends when the caller is evicted later; it never does in plain text (A11).
+    fn require_member(&self) -> Result<impl Future<Output = ()> + use<>, Status> {
+        self.require_certificate()?;
+        let (peer, certificate) = (self.shared.connector.tls.clone().zip(self.info.names.clone()), self.info.certificate.clone());
+        if peer.as_ref().is_some_and(|(tls, names)| tls.is_evicted(names, "")) {
+            return Err(Status::permission_denied("this node was evicted"));
+        }
+        Ok(async move {
+            match peer {
+                Some((tls, names)) => tls.until_revoked(&names, certificate.as_deref()).await,
+                None => pending().await,
+            }
+        })
     }
 
     /// Starts a channel that a peer opened. Returns the frames for that peer.
@@ -94,14 +109,14 @@ impl PeerService for PeerServer {
     }
 
     async fn tunnel(&self, request: Request<Streaming<TunnelRequest>>) -> Result<Response<Self::TunnelStream>, Status> {
-        self.require_certificate()?;
+        let eviction = self.require_member()?;
         let mut requests = request.into_inner();
         let open = requests.message().await?.and_then(|first| first.open);
         let open = open.ok_or_else(|| Status::invalid_argument("the first message must open the tunnel"))?;
         let seat = tunnel::find_seat(&self.shared.tunnel, open).await?;
         self.info.admission.admit();
         let (stream, outbound, inbound) = tunnel::pipe(self.info.cancel.clone());
-        inbound.forward(requests.map(|request| request.map(|request| request.data)));
+        inbound.forward(requests.take_until(eviction).map(|request| request.map(|request| request.data)));
         // The seat may have ended meanwhile.
         let _ = seat.send(stream);
         Ok(Response::new(outbound.map(|data| Ok(TunnelResponse { data })).boxed()))

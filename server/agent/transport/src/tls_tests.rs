@@ -258,3 +258,27 @@ async fn peer_modes_negotiate_expected_protocol() {
         }
     }
 }
+
+#[tokio::test]
+async fn a11_eviction_ends_the_tunnels_of_its_node() {
+    let (folder, listener) = (Folder::new("ours"), TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let at = Address::new(&listener.local_addr().unwrap().to_string());
+    let (listeners, limits) = (vec![(Network::new("default").unwrap(), listener)], ConnectionLimits::for_tests(8));
+    let (mut host, mut calls) = Transport::start(listeners, TIMEOUT, &limits, connector(folder.tls("n1")), <_>::default());
+    let caller = connector(folder.tls("n2"));
+    let seat = async {
+        let (sender, stream) = tokio::sync::oneshot::channel();
+        calls.tunnels.recv().await.unwrap().reply.send(sender).unwrap();
+        stream.await.unwrap()
+    };
+    let (near, mut far) = tokio::join!(crate::open_tunnel(&at, &caller, <_>::default()), seat);
+    let mut near = near.unwrap();
+    near.write_u8(1).await.unwrap();
+    assert_eq!(far.read_u8().await.unwrap(), 1);
+
+    let (name, reason) = (NodeName::new("n2").unwrap(), String::new());
+    host.set_evictions(&[quorate_core::wire::Eviction { name, reason, evicted: true, stamp: 1 }]);
+    assert!(timeout(TIMEOUT, far.read_u8()).await.unwrap().is_err());
+    let refusal = crate::open_tunnel(&at, &caller, <_>::default()).await.unwrap_err();
+    assert!(refusal.to_string().contains("evicted"), "{refusal}");
+}
