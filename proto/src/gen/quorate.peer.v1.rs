@@ -1280,6 +1280,9 @@ pub struct Piece {
     /// Entries up to this revision are committed: a majority of the voters has them.
     #[prost(uint64, tag = "4")]
     pub sure_revision: u64,
+    /// Digests of the ids of recent requests whose responses their sessions have dropped.
+    #[prost(fixed64, repeated, tag = "5")]
+    pub request_ids: ::prost::alloc::vec::Vec<u64>,
 }
 impl ::prost::Name for Piece {
     const NAME: &'static str = "Piece";

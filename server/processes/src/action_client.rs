@@ -79,6 +79,10 @@ pub async fn kill_processes(folder: &Path) -> Result<(), String> {
         // Only the end of the instance can confirm the demotion.
         let _ = record.runner.signal(Signal::TERM);
     }
+    let lock = (!record.has_runner()).then(|| folder.lock_remains());
+    if matches!(lock, Some(Ok(None))) {
+        return Err("the remains of its instance are being cleaned up".into());
+    }
     let deadline = Instant::now() + KILL_TIMEOUT;
     for _ in 0..MAX_KILL_ROUNDS {
         let found = match record.has_runner() {

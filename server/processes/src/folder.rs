@@ -98,12 +98,12 @@ impl Folder {
     /// Locks the folder against other runners while the returned file is open. The kernel releases the lock however
     /// this runner ends.
     pub(crate) fn lock(&self) -> io::Result<Option<File>> {
-        let file = OpenOptions::new().create(true).append(true).mode(0o600).open(self.0.join("lock"))?;
-        match flock(&file, FlockOperation::NonBlockingLockExclusive) {
-            Ok(()) => Ok(Some(file)),
-            Err(rustix::io::Errno::WOULDBLOCK) => Ok(None),
-            Err(error) => Err(error.into()),
-        }
+        try_lock(OpenOptions::new().create(true).append(true).mode(0o600).open(self.0.join("lock"))?)
+    }
+
+    /// Takes the lock for killing the remains of a runner; none if somebody else has it. It needs no space on the disk.
+    pub(crate) fn lock_remains(&self) -> io::Result<Option<File>> {
+        try_lock(File::open(&self.0)?)
     }
 
     /// Reads the run record. An invalid one from an earlier boot counts as none, since its processes no longer exist.
@@ -276,6 +276,14 @@ pub(crate) fn rotated_path(log: &Path, number: u32) -> PathBuf {
     let mut name = log.as_os_str().to_owned();
     name.push(format!(".{number}"));
     name.into()
+}
+
+fn try_lock(file: File) -> io::Result<Option<File>> {
+    match flock(&file, FlockOperation::NonBlockingLockExclusive) {
+        Ok(()) => Ok(Some(file)),
+        Err(rustix::io::Errno::WOULDBLOCK) => Ok(None),
+        Err(error) => Err(error.into()),
+    }
 }
 
 #[cfg(test)]

@@ -93,6 +93,13 @@ impl Remains {
     /// # Errors
     /// [`RemainsError`]: parts of the instance may still run.
     pub async fn clean(self, limit: Duration) -> Result<EndRecord, RemainsError> {
+        // The commands below have the marks of the run, so nobody else may kill by those meanwhile.
+        let _lock = loop {
+            match self.folder.lock_remains() {
+                Ok(None) => sleep(KILL_INTERVAL).await,
+                lock => break lock.ok(),
+            }
+        };
         self.kill_all(limit).await?;
         let stop = self.run_stop_command().await?;
         if stop.is_some() {

@@ -196,12 +196,12 @@ async fn session_expires_only_without_keep_alives() {
     let mut sessions = SessionServiceClient::new(cluster.agent("n3").channel());
     // n3 reads its own copy, which can lag behind those of n1 and n2.
     let ended = wait_for("n3 to learn of the end", MAX_WAIT, async || {
-        let get = GetSessionRequest { session_id: silent.session_id.clone(), require_quorum: false };
+        let get = GetSessionRequest { session_id: silent.session_id.clone(), ..<_>::default() };
         sessions.clone().get_session(get).await.err().ok_or("the session lives")
     })
     .await;
     assert_eq!(reason(&ended), "SESSION_ENDED");
-    let get = GetSessionRequest { session_id: alive.session_id, require_quorum: false };
+    let get = GetSessionRequest { session_id: alive.session_id, ..<_>::default() };
     let response = sessions.get_session(get).await.unwrap().into_inner().session.unwrap();
     assert_eq!((response.paths, response.label.as_str()), (vec!["lock".to_owned(), "other".to_owned()], "test"));
     // A keep-alive stream for an ended session ends with the reason.
@@ -299,7 +299,7 @@ async fn b1_a_double_barrier_is_passed_and_left_together() {
         }
     };
     timeout(MAX_WAIT, async { tokio::join!(pass("n1"), pass("n2"), pass("n3")) }).await.expect("all pass");
-    let get = GetBarrierRequest { path: "job".into(), require_quorum: false };
+    let get = GetBarrierRequest { path: "job".into(), ..<_>::default() };
     let mut barriers = BarrierServiceClient::new(cluster.agent("n2").channel());
     let barrier = barriers.get_barrier(get).await.unwrap().into_inner().barrier.unwrap();
     assert_eq!((barrier.generation, barrier.past.len()), (3, 2));

@@ -10,6 +10,7 @@ mod order;
 mod participants;
 mod readiness;
 mod right_to_act;
+mod risks;
 mod roles;
 mod scale;
 mod units;

@@ -16,7 +16,8 @@ use super::{plan, ready_count};
 const AGENT_SCRIPT: &str = r#"#!/bin/sh
 state="$OCF_RESKEY_folder/$(basename "$0")-$OCF_RESOURCE_INSTANCE-$OCF_RESKEY_CRM_meta_on_node"
 if [ "$1" = meta-data ]; then
-    echo '<?xml version="1.0"?><!DOCTYPE resource-agent SYSTEM "ra-api-1.dtd"><resource-agent name="Thing"><actions>'
+    echo '<?xml version="1.0"?><!DOCTYPE resource-agent SYSTEM "ra-api-1.dtd"><resource-agent name="Thing">'
+    echo '<parameters><parameter name="folder"/></parameters><actions>'
     echo '<action name="start" timeout="25s"/><action name="stop" timeout="35s"/>'
     echo '<action name="monitor" timeout="15s" interval="1s"/></actions></resource-agent>'
     exit 0
@@ -91,7 +92,7 @@ async fn ocf_agent_gets_pacemaker_environment_and_exit_codes_apply() {
     cluster.recovered(&["n1", "n2"], ready_count(2)).await;
     assert_eq!(state_files(folder).len(), 2);
     let has_call = |line: &str| calls(folder).iter().any(|call| call == line);
-    assert!(has_call("start one 25000 0") && has_call("start one:1 25000 0"), "{:?}", calls(folder));
+    assert!(has_call("start one 25000 0"), "{:?}", calls(folder));
     wait_until("it is monitored", async || has_call("monitor one 15000 1000")).await;
 
     // Degraded, but active.
@@ -107,7 +108,7 @@ async fn ocf_agent_gets_pacemaker_environment_and_exit_codes_apply() {
     wait_until("it is started again", async || state_files(folder).len() == 2).await;
     apply(n1, Vec::new()).await.unwrap();
     wait_until("all are stopped", async || state_files(folder).is_empty()).await;
-    assert!(has_call("stop one 35000 0") && has_call("stop one:1 35000 0"), "{:?}", calls(folder));
+    assert!(has_call("stop one 35000 0"), "{:?}", calls(folder));
 }
 
 #[tokio::test]

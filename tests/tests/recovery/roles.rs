@@ -33,6 +33,7 @@ impl Database {
         let command = |text: &str| ["/bin/sh", "-c", &script(text)].map(str::to_owned).to_vec();
         let promoted = v1::Promotion {
             min_ready,
+            replication: v1::Replication::Synchronous.into(),
             promote: command(
                 "[ -e refuse-$N ] && echo refuse $N >> log && exit 1
                  for other in n1 n2 n3; do

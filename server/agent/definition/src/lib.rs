@@ -8,6 +8,7 @@ mod field_error;
 pub mod ocf;
 pub mod ocf_roles;
 pub mod program;
+mod risks;
 pub mod roles;
 pub mod secrets;
 mod storage;
@@ -33,6 +34,7 @@ pub use self::{
     diff::changed_fields,
     ocf::{UNMOUNT, name as agent_name},
     program::{BUS_VARIABLE, UNIT_COMMAND},
+    risks::{Hazard, accepts, hazards, uses_named_risks},
     storage::{device_path, resolve_links},
     warnings::warnings,
 };
@@ -81,6 +83,10 @@ pub fn can_keep_running(old: &Service, new: &Service) -> bool {
         let mut message = message(service);
         // A wrong health check would end all instances at once (U8).
         let rolls = old.has_rolling_changes() && new.has_rolling_changes();
+        // The commands of a role learn these at the next start.
+        if let Some(promoted) = &mut message.promoted {
+            (promoted.replication, promoted.min_ready) = <_>::default();
+        }
         let health = program::checks(&message).ok().and_then(|checks| checks.health).filter(|_| rolls);
         if service.safeguards.is_resource && !rolls {
             (message.health, message.monitor_timeout) = (None, None);
@@ -169,6 +175,7 @@ fn convert(version: u64, from: &v1::Service) -> Result<Service, FieldError> {
     }
     program::check(from)?;
     secrets::check(from)?;
+    ocf::check_resource_name(from)?;
     let mut service = Service {
         name: name("name", &from.name)?,
         version,
@@ -254,7 +261,7 @@ fn failover(from: &v1::Service) -> Result<Failover, FieldError> {
 }
 
 fn safeguards(from: &v1::Service) -> Result<Safeguards, FieldError> {
-    let is_single = !matches!(
+    let is_counted = !matches!(
         from.placement.as_ref().and_then(|placement| placement.count),
         Some(placement::Count::EveryMember(_))
     );
@@ -262,16 +269,26 @@ fn safeguards(from: &v1::Service) -> Result<Safeguards, FieldError> {
         Some(Kind::Ocf(agent)) => storage::is_storage(agent),
         _ => storage::mount_unit(from).is_some(),
     };
-    let fencing = match v1::Fencing::try_from(from.fencing).map_err(|_| unknown_value("fencing", from.fencing))? {
-        v1::Fencing::Unspecified if is_storage && is_single && from.failover() != v1::Failover::Manual => {
-            Fencing::IfConfigured
-        }
-        v1::Fencing::Unspecified | v1::Fencing::None => Fencing::None,
-        v1::Fencing::Required => Fencing::Required,
-    };
     let is_resource = matches!(from.kind, Some(Kind::Ocf(_) | Kind::Systemd(_)));
-    let probe = is_single && is_resource && from.probe != Some(false);
-    Ok(Safeguards { fencing, fence_on_stop_failure: from.fence_on_stop_failure, is_resource, probe })
+    let key = v1::Fencing::try_from(from.fencing).map_err(|_| unknown_value("fencing", from.fencing))?;
+    // A manual failover waits for an operator anyway. A primary without its synchronous replicas confirms nothing.
+    let has_default = key == v1::Fencing::Unspecified && from.failover() != v1::Failover::Manual;
+    let replication = from.promoted.as_ref().map(v1::Promotion::replication);
+    let may_do_harm = has_default && replication != Some(v1::Replication::Synchronous);
+    let fencing = if key == v1::Fencing::Required || has_default && is_storage && is_counted {
+        Fencing::Required
+    } else if may_do_harm && is_resource && is_counted {
+        Fencing::Implied
+    } else {
+        Fencing::None
+    };
+    Ok(Safeguards {
+        fencing,
+        fences_role: may_do_harm && replication.is_some() && fencing == Fencing::None && !roles::is_role(from),
+        fence_on_stop_failure: from.fence_on_stop_failure,
+        is_resource,
+        probe: is_counted && is_resource && from.probe != Some(false),
+    })
 }
 
 fn in_transition(from: &v1::Service) -> Result<InTransition, FieldError> {
@@ -344,6 +361,25 @@ mod tests {
             let program = v1::Program { command: vec!["/bin/shop".to_owned()], ..v1::Program::default() };
             new.kind = Some(Kind::Program(program));
         }));
+    }
+
+    #[test]
+    fn f9_what_outlives_its_processes_needs_proof_by_default() {
+        use quorate_core::types::service::Fencing::{Implied, None as ByTime, Required};
+        let ocf = |agent: &str| Kind::Ocf(v1::OcfAgent { agent: format!("heartbeat:{agent}"), ..<_>::default() });
+        let unit = |unit: &str| Kind::Systemd(v1::SystemdUnit { unit: unit.into() });
+        let of = |kind: Kind, change: fn(&mut v1::Service)| {
+            let mut service = v1::Service { kind: Some(kind), ..web() };
+            change(&mut service);
+            parse(1, &service).unwrap().safeguards.fencing
+        };
+        let kinds = || [web().kind.unwrap(), ocf("IPaddr2"), unit("a.service"), ocf("Filesystem"), unit("a.mount")];
+        assert_eq!(kinds().map(|kind| of(kind, |_| ())), [ByTime, Implied, Implied, Required, Required]);
+        assert_eq!(kinds().map(|kind| of(kind, |service| service.set_fencing(v1::Fencing::None))), [ByTime; 5]);
+        let synchronous = |service: &mut v1::Service| {
+            service.promoted.get_or_insert_default().set_replication(v1::Replication::Synchronous);
+        };
+        assert_eq!([of(ocf("pgsqlms"), synchronous), of(ocf("drbd"), synchronous)], [ByTime, Required]);
     }
 
     #[test]

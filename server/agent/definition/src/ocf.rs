@@ -73,9 +73,15 @@ pub(super) fn is_file_system(agent: &v1::OcfAgent) -> bool {
     matches!(name(&agent.agent), Ok((_, "Filesystem")))
 }
 
-/// Returns whether a resource agent is known to give the highest score to a replica that lacks data.
-pub(super) fn has_unreliable_score(agent: &v1::OcfAgent) -> bool {
-    matches!(name(&agent.agent), Ok((_, "pgsqlms" | "redis")))
+pub(super) fn check_resource_name(from: &v1::Service) -> Result<(), FieldError> {
+    const MAX_BYTES: usize = 128;
+    let (name, is_ocf) = (&from.resource_name, matches!(from.kind, Some(v1::service::Kind::Ocf(_))));
+    let is_valid = name.len() <= MAX_BYTES && name.bytes().all(|c| c.is_ascii_alphanumeric() || b"_-.".contains(&c));
+    super::field_error::refuse_first(&[
+        ("resource_name", !is_valid, "128 letters, digits, '_', '-' and '.' are allowed"),
+        ("resource_name", !name.is_empty() && !is_ocf, "only a resource agent has one"),
+        ("resource_name", !name.is_empty() && from.promoted.is_some(), "the scores of a role need the name of its service"),
+    ])
 }
 
 /// Returns whether a text can name a parameter.
@@ -144,9 +150,9 @@ pub fn environment(
     ]
     .map(|(name, value)| (name.to_owned(), value.to_owned()))
     .into();
-    // Resource agents build file names from the instance name.
-    let instance = context.slot.to_string().replace('/', ":");
-    variables.insert("OCF_RESOURCE_INSTANCE".to_owned(), instance);
+    // As in Pacemaker, all instances have one name: resource agents name containers and files after it.
+    let name = if from.resource_name.is_empty() { context.slot.service.as_str() } else { &from.resource_name };
+    variables.insert("OCF_RESOURCE_INSTANCE".to_owned(), name.to_owned());
     let clone_max = match from.placement.as_ref().and_then(|placement| placement.count.as_ref()) {
         None | Some(Count::Instances(0 | 1)) => from.promoted.as_ref().map(|_| "1".to_owned()),
         Some(Count::Instances(count)) => Some(count.to_string()),
@@ -186,7 +192,9 @@ mod tests {
         let placement = Some(v1::Placement { count: Some(Count::Instances(2)), ..<_>::default() });
         let variables = environment(&agent, &v1::Service { placement, ..<_>::default() }, &context).unwrap();
         let value = |name: &str| variables.get(name).map(String::as_str);
-        assert_eq!(value("OCF_RESOURCE_INSTANCE"), Some("x:1"), "a slash would be part of a path");
+        assert_eq!(value("OCF_RESOURCE_INSTANCE"), Some("x"));
+        let renamed = environment(&agent, &v1::Service { resource_name: "p_X".into(), ..<_>::default() }, &context);
+        assert_eq!(renamed.unwrap()["OCF_RESOURCE_INSTANCE"], "p_X");
         assert_eq!((value("OCF_RESKEY_a"), value("OCF_RESKEY_CRM_meta_clone_max")), (Some("1"), Some("2")));
         let RunKind::Commands { monitor, stop, .. } = commands(&agent, ActionTimes::default()).unwrap() else {
             panic!()

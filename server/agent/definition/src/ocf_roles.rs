@@ -89,8 +89,6 @@ pub(super) fn environment(from: &v1::Service, context: &InstanceContext) -> BTre
         ]);
     }
     if let Some(promoted) = &from.promoted {
-        // Replicas share their attributes by this name, so it has no instance number.
-        variables.push(("OCF_RESOURCE_INSTANCE".to_owned(), context.slot.service.to_string()));
         let count = promoted.count.max(1).to_string();
         let meta = [
             ("notify", "true"),

@@ -158,6 +158,7 @@ pub fn program(from: &v1::Service, context: &InstanceContext, advice: ocf::Actio
     };
     if !actions.is_empty() {
         variables.insert(quorate_processes::PROMOTED_VARIABLE.to_owned(), context.promoted_nodes.clone());
+        variables.extend(from.promoted.iter().flat_map(|promoted| roles::environment(from, promoted)));
     }
     let mut program = Program { actions, ..Program::new(kind) };
     if let Some(run_as) = run_as {

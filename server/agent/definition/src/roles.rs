@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use quorate_agent_host::own_program::OWN_PROGRAM;
 use quorate_core::types::{
     NodeName, ServiceName,
-    service::{MAX_LIST_LEN, Promotion, RoleRules, Service, TIMEOUT_RANGE},
+    service::{MAX_LIST_LEN, Promotion, Replication, RoleRules, Service, TIMEOUT_RANGE},
 };
 use quorate_processes::{Action, ActionCommand, Kind as RunKind};
 use quorate_proto::v1::{self, placement::Count, service::Kind};
@@ -42,20 +42,39 @@ pub(super) fn promotion(
     let Some(promoted) = &from.promoted else { return Ok(Promotion::None) };
     if is_role(from) {
         let (min_ready, has_score_command) = (promoted.min_ready.max(1), !promoted.score.is_empty());
-        return Ok(Promotion::Role(RoleRules { min_ready, has_score_command, max_lag: max_lag(promoted)? }));
+        let replication = match promoted.replication() {
+            v1::Replication::Unspecified => Replication::Unknown,
+            v1::Replication::Asynchronous => Replication::Asynchronous,
+            v1::Replication::Synchronous => Replication::Synchronous,
+        };
+        return Ok(Promotion::Role(RoleRules { min_ready, has_score_command, max_lag: max_lag(promoted)?, replication }));
     }
     check(from, promoted)?;
     Ok(Promotion::Replicas(Arc::new(convert(&role_definition(from, promoted)?)?)))
 }
 
-/// Returns `min_ready`, or its default. Nobody records several holders, so the ready instances must include one of them.
-fn min_ready(from: &v1::Service, promoted: &v1::Promotion) -> u32 {
+/// Returns `min_ready`, or its default. The ready instances must include one of several holders, which nobody records, or
+/// the one replica that has confirmed a synchronous write.
+pub(super) fn min_ready(from: &v1::Service, promoted: &v1::Promotion) -> u32 {
     match from.placement.as_ref().and_then(|placement| placement.count) {
-        Some(Count::Instances(all)) if promoted.min_ready == 0 && promoted.count > 1 && !promoted.score.is_empty() => {
+        _ if promoted.min_ready > 0 => promoted.min_ready,
+        Some(Count::Instances(all)) if promoted.replication() == v1::Replication::Synchronous => all.saturating_sub(1),
+        Some(Count::Instances(all)) if promoted.count > 1 && !promoted.score.is_empty() => {
             all.saturating_sub(promoted.count) + 1
         }
-        _ => promoted.min_ready,
+        _ => 0,
     }
+}
+
+/// Returns the variables by which the commands of a role can check the database against its definition.
+pub(super) fn environment(from: &v1::Service, promoted: &v1::Promotion) -> [(String, String); 2] {
+    let replication = match promoted.replication() {
+        v1::Replication::Unspecified => "",
+        v1::Replication::Asynchronous => "asynchronous",
+        v1::Replication::Synchronous => "synchronous",
+    };
+    let min_ready = min_ready(from, promoted).max(1).to_string();
+    [("QUORATE_REPLICATION".into(), replication.into()), ("QUORATE_MIN_READY".into(), min_ready)]
 }
 
 /// Returns `max_lag`, or its default. Scores are read at different times, so it must span several intervals.
@@ -82,6 +101,7 @@ fn check(from: &v1::Service, promoted: &v1::Promotion) -> Result<(), FieldError>
     let must_stop = !matches!(from.without_quorum(), v1::WithoutQuorum::Unspecified | v1::WithoutQuorum::Stop);
     refuse_first(&[
         ("promoted", !is_program && !is_ocf, "only commands and resource agents have roles"),
+        ("promoted.replication", v1::Replication::try_from(promoted.replication).is_err(), "the value is unknown"),
         ("promoted.count", promoted.count > instances, too_many),
         ("promoted.min_ready", promoted.min_ready > instances, too_many),
         ("promoted.preferred", promoted.preferred.len() > MAX_LIST_LEN, "64 names are allowed"),
@@ -145,6 +165,7 @@ fn role_definition(from: &v1::Service, promoted: &v1::Promotion) -> Result<v1::S
             score: promoted.score.clone(),
             interval: promoted.interval,
             max_lag: promoted.max_lag,
+            replication: promoted.replication,
             ..<_>::default()
         }),
         ..<_>::default()
@@ -232,11 +253,21 @@ mod tests {
     }
 
     #[test]
+    fn f9_role_needs_proof_unless_its_replication_is_synchronous() {
+        use v1::Replication::{Asynchronous, Synchronous, Unspecified};
+        let of = |replication| parse(7, &database(|_, promoted| promoted.set_replication(replication))).unwrap();
+        let all = [Unspecified, Asynchronous, Synchronous].map(of);
+        assert_eq!(all.each_ref().map(|service| service.safeguards.fences_role), [true, true, false]);
+        assert_eq!(all[2].role().unwrap().as_role().unwrap().1.min_ready, 2);
+        assert!(can_keep_running(&all[0], &all[2]));
+    }
+
+    #[test]
     fn role_is_a_single_service_that_survives_its_encoding() {
         let parsed = parse(7, &database(|_, promoted| promoted.min_ready = 2)).unwrap();
         let role = parsed.role().unwrap();
         assert_eq!((role.name.as_str(), role.is_single()), ("db:promoted", true));
-        assert_eq!(role.as_role(), Some((&parsed.name, RoleRules::new(2, true))));
+        assert_eq!(role.as_role(), Some((&parsed.name, RoleRules { replication: Replication::Unknown, ..RoleRules::new(2, true) })));
         assert_eq!(decode(0, &role.body).as_ref(), Ok(&**role));
     }
 

@@ -14,7 +14,10 @@ const SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
 /// Returns the resource of a definition. It is the same on all nodes.
 pub(super) fn resource(from: &v1::Service) -> Resource {
     let (parts, pairs) = match &from.kind {
-        Some(Kind::Ocf(agent)) => (vec![&agent.agent], Some(&agent.parameters)),
+        Some(Kind::Ocf(agent)) => {
+            let name = Some(&from.resource_name).filter(|name| !name.is_empty());
+            ([&agent.agent].into_iter().chain(name).collect(), Some(&agent.parameters))
+        }
         Some(Kind::Systemd(systemd)) => (vec![&systemd.unit], None),
         Some(Kind::Program(program) | Kind::Task(program)) => {
             (program.command.iter().chain([&program.folder]).collect(), Some(&program.environment))

@@ -4,7 +4,7 @@ use quorate_proto::v1::{self, placement::Count, readiness, service::Kind};
 
 use super::{ocf, roles::max_lag};
 
-/// Returns a warning for each key without effect, and for a role that can lose data or cannot fail over.
+/// Returns a warning for each key without effect, and for a role that may stay down. What does harm is a [hazard](super::hazards).
 #[must_use]
 pub fn warnings(from: &v1::Service) -> Vec<String> {
     let placement = from.placement.clone().unwrap_or_default();
@@ -46,7 +46,7 @@ pub fn warnings(from: &v1::Service) -> Vec<String> {
     let unused = keys.into_iter().filter(|(is_unused, ..)| *is_unused);
     let unused = unused.map(|(_, key, condition)| format!("{key} has no effect {condition}"));
     unused
-        .chain(data_loss(from))
+        .chain(stall_warning(from))
         .chain(min_ready_warning(from))
         .chain(postgres_warning(from))
         .chain(single_node_warning(from))
@@ -57,7 +57,7 @@ pub fn warnings(from: &v1::Service) -> Vec<String> {
 
 /// Returns a warning if a primary may write alone for longer than `max_lag`. Without quorum, nobody can record that.
 fn grace_warning(from: &v1::Service) -> Option<String> {
-    let promoted = from.promoted.as_ref().filter(|promoted| !promoted.score.is_empty())?;
+    let promoted = from.promoted.as_ref().filter(|promoted| !promoted.score.is_empty() && promoted.replication() == v1::Replication::Asynchronous)?;
     let grace = std::time::Duration::try_from(from.grace?).ok()?;
     (grace > max_lag(promoted).ok()?).then(|| {
         format!("a failover can lose the writes of its grace of {grace:?}, which is more than promoted.max_lag")
@@ -84,7 +84,7 @@ fn postgres_warning(from: &v1::Service) -> Option<String> {
         }
         Some(_) => return None,
     };
-    Some(format!("{text} as in the guide to promoted roles"))
+    Some(format!("{text} as in the guide to PostgreSQL"))
 }
 
 fn is_postgres(from: &v1::Service) -> bool {
@@ -94,46 +94,14 @@ fn is_postgres(from: &v1::Service) -> bool {
 fn min_ready_warning(from: &v1::Service) -> Option<String> {
     let promoted = from.promoted.as_ref().filter(|promoted| promoted.count <= 1)?;
     let Count::Instances(count @ 2..) = from.placement.as_ref()?.count? else { return None };
-    if promoted.min_ready == count {
-        return Some(format!(
-            "it cannot fail over from a lost node, since promoted.min_ready needs all {count} instances"
-        ));
-    }
-    (is_postgres(from) && count > 2 && promoted.min_ready == 0).then(|| {
-        format!(
-            "a failover can lose writes that only an absent replica has confirmed: set promoted.min_ready = {}",
-            count - 1
-        )
-    })
+    (promoted.min_ready == count)
+        .then(|| format!("it cannot fail over from a lost node, since promoted.min_ready needs all {count} instances"))
 }
 
-fn data_loss(from: &v1::Service) -> Option<String> {
-    let Some(Kind::Ocf(agent)) = &from.kind else { return None };
-    let promoted = from.promoted.as_ref()?;
-    if matches!(ocf::name(&agent.agent), Ok((_, "mysql"))) {
-        let advice = "use the commands for MariaDB in the guide to promoted roles";
-        return Some(format!("{} makes a replica skip the writes that it lacks at a promotion: {advice}", agent.agent));
-    }
-    if matches!(ocf::name(&agent.agent), Ok((_, "pgsql"))) && agent.parameters.contains_key("master_ip") {
-        return Some(format!(
-            "{} replicates through master_ip, which ends before a demotion, so each switchover stalls: use pgsqlms as in the guide to promoted roles",
-            agent.agent
-        ));
-    }
-    if matches!(ocf::name(&agent.agent), Ok((_, "pgsql" | "mariadb" | "galera" | "drbd"))) {
-        return Some(format!(
-            "{} is not tested with promoted roles: try a failover before you trust it with data",
-            agent.agent
-        ));
-    }
-    if promoted.score.is_empty() && ocf::has_unreliable_score(agent) {
-        return Some(format!("{} can promote a replica that lacks writes: set promoted.score", agent.agent));
-    }
-    (promoted.pre_start.is_empty() && matches!(ocf::name(&agent.agent), Ok((_, "redis")))).then(|| {
-        format!(
-            "{} starts each instance writable: set promoted.pre_start as in the guide to promoted roles",
-            agent.agent
-        )
+fn stall_warning(from: &v1::Service) -> Option<String> {
+    let Some(Kind::Ocf(agent)) = from.kind.as_ref().filter(|_| from.promoted.is_some()) else { return None };
+    (matches!(ocf::name(&agent.agent), Ok((_, "pgsql"))) && agent.parameters.contains_key("master_ip")).then(|| {
+        format!("{} replicates through master_ip, which ends before a demotion, so each switchover stalls: use pgsqlms", agent.agent)
     })
 }
 
@@ -149,7 +117,7 @@ mod tests {
             warnings(&v1::Service { kind, promoted: Some(<_>::default()), ..<_>::default() }).concat()
         };
         assert!(warning("master_ip").contains("each switchover stalls"));
-        assert!(warning("pghost").contains("is not tested"));
+        assert_eq!(warning("pghost"), "");
     }
 
     #[test]
@@ -183,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn min_ready_that_is_too_high_or_missing_is_reported() {
+    fn min_ready_that_is_too_high_is_reported() {
         let warning = |instances, min_ready| {
             let agent = v1::OcfAgent { agent: "heartbeat:pgsqlms".into(), ..<_>::default() };
             let service = v1::Service {
@@ -201,7 +169,6 @@ mod tests {
             warnings(&service).concat()
         };
         assert!(warning(2, 2).contains("cannot fail over"));
-        assert!(warning(3, 0).contains("min_ready = 2"));
         assert_eq!([warning(1, 1), warning(2, 0), warning(3, 1), warning(3, 2)].concat(), "");
     }
 }

@@ -96,7 +96,7 @@ pub fn recovery_to_pb(status: &RecoveryStatus, leader: String) -> v1::Recovery {
         waits: status.waits.iter().map(wait_to_pb).collect(),
         standby: status.standby.iter().map(ToString::to_string).collect(),
         fencing: status.fencing.iter().map(fencing::node_to_pb).collect(),
-        warnings: status.warnings.clone(),
+        warnings: Vec::new(),
         rollouts: rollouts_to_pb(status),
         shutting_down: status.shuts_down,
         replicas: status.replicas.iter().map(roles::replica_to_pb).collect(),

@@ -57,9 +57,9 @@ pub fn installed() -> Vec<String> {
     names
 }
 
-/// Checks the given parameters against the metadata of a resource agent, and returns the errors.
+/// Returns a text for each given parameter that the metadata of a resource agent lack.
 #[must_use]
-pub fn parameter_errors(agent: &OcfAgent, metadata: &ServiceAgent) -> Vec<String> {
+pub fn unknown_parameters(agent: &OcfAgent, metadata: &ServiceAgent) -> Vec<String> {
     // The library of the resource agents takes this parameter for all of them.
     let is_known =
         |name: &str| name == "OCF_CHECK_LEVEL" || metadata.parameters.iter().any(|parameter| parameter.name == name);
@@ -72,25 +72,23 @@ pub fn parameter_errors(agent: &OcfAgent, metadata: &ServiceAgent) -> Vec<String
             closest.filter(|(distance, _)| *distance <= 2).map(|(_, known)| format!(": did you mean {known}?"));
         format!("{} has no parameter {name:?}{}", agent.agent, closest.unwrap_or_default())
     });
+    unknown.collect()
+}
+
+/// Returns a text for each required parameter that is not given.
+#[must_use]
+pub fn missing_parameters(agent: &OcfAgent, metadata: &ServiceAgent) -> Vec<String> {
     let is_missing = |parameter: &&AgentParameter| {
         parameter.required && parameter.default_value.is_empty() && !agent.parameters.contains_key(&parameter.name)
     };
     let missing = metadata.parameters.iter().filter(is_missing);
-    let missing = missing.map(|parameter| format!("{} needs the parameter {:?}", agent.agent, parameter.name));
-    unknown.chain(missing).collect()
+    missing.map(|parameter| format!("{} needs the parameter {:?}", agent.agent, parameter.name)).collect()
 }
 
-/// Returns a warning if a definition and the actions of its resource agent disagree about a promoted role.
+/// Returns whether a resource agent has a promoted role.
 #[must_use]
-pub fn role_warning(metadata: &ServiceAgent, has_role: bool, is_single: bool) -> Option<String> {
-    let (name, can_promote) = (&metadata.name, metadata.actions.iter().any(|action| action.name == "promote"));
-    match (can_promote, has_role) {
-        (true, false) if !is_single => Some(format!(
-            "{name} has a promoted role, but nothing promotes an instance, and each one may accept writes: add `promoted = {{}}`"
-        )),
-        (false, true) => Some(format!("{name} has no action `promote`, so its promotion will fail")),
-        _ => None,
-    }
+pub fn can_promote(metadata: &ServiceAgent) -> bool {
+    metadata.actions.iter().any(|action| action.name == "promote")
 }
 
 /// Returns the advised times. Monitor actions after the first are for roles, which all get the shortest interval.
@@ -190,7 +188,8 @@ mod tests {
         assert_eq!((metadata.summary.as_str(), metadata.parameters[0].summary.as_str()), ("A database", "Where it is"));
         let errors = |parameters: &[&str]| {
             let parameters = parameters.iter().map(|name| ((*name).to_owned(), "x".to_owned())).collect();
-            parameter_errors(&OcfAgent { agent: "test:db".to_owned(), parameters }, &metadata)
+            let agent = OcfAgent { agent: "test:db".to_owned(), parameters };
+            [unknown_parameters(&agent, &metadata), missing_parameters(&agent, &metadata)].concat()
         };
         assert_eq!(errors(&["folder"]), [""; 0]);
         let expected =

@@ -243,7 +243,7 @@ async fn huge_session_fits_default_message_limit() {
         async move { names.bind_name(request).await }
     };
     stream::iter(0..NAMES).map(bind).buffer_unordered(64).try_for_each(async |_| Ok(())).await.unwrap();
-    let get_request = GetSessionRequest { session_id: opened.session_id, require_quorum: false };
+    let get_request = GetSessionRequest { session_id: opened.session_id, ..<_>::default() };
     let session_info = sessions.get_session(get_request).await.unwrap().into_inner().session.unwrap();
     assert_eq!(session_info.path_count, NAMES);
     assert!((1000..4000).contains(&session_info.paths.len()), "{}", session_info.paths.len());

@@ -7,6 +7,7 @@ use super::{
     Coordination,
     effect::{Out, send_to},
     replica::Replica,
+    request_ids::RequestIds,
     state::Record,
 };
 use crate::{
@@ -15,10 +16,11 @@ use crate::{
 };
 
 /// A snapshot of the state that is being received.
-#[derive(Clone, Hash, Debug)]
+#[derive(Clone, Hash, Debug, Default)]
 pub struct IncomingSnapshot {
     next_chunk: u32,
     records: Vec<Record>,
+    request_ids: RequestIds,
 }
 
 impl Coordination {
@@ -70,16 +72,17 @@ impl Coordination {
         }
         self.promised = chunk.epoch;
         if chunk.number == 0 {
-            self.incoming = Some(IncomingSnapshot { next_chunk: 0, records: Vec::new() });
+            self.incoming = Some(IncomingSnapshot::default());
         }
         let Some(incoming) = self.incoming.as_mut().filter(|incoming| incoming.next_chunk == chunk.number) else {
             return;
         };
         incoming.next_chunk += 1;
         incoming.records.extend(chunk.records.iter().cloned());
+        chunk.request_ids.iter().for_each(|digest| incoming.request_ids.insert(now, *digest));
         if chunk.last {
-            let records = self.incoming.take().map(|incoming| incoming.records).unwrap_or_default();
-            self.replace_replica(Replica::restore(now, records, chunk.committed), out);
+            let IncomingSnapshot { records, request_ids, .. } = self.incoming.take().unwrap_or_default();
+            self.replace_replica(Replica { request_ids, ..Replica::restore(now, records, chunk.committed) }, out);
         }
         // Chunks before the last one are acknowledged with revision 0.
         let revision =

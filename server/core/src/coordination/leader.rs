@@ -163,18 +163,20 @@ struct SendParams<'a> {
     window: u32,
 }
 
-/// Splits the records of a replica into the chunks of a snapshot.
+/// Splits the records of a replica, and its ids of requests, into the chunks of a snapshot.
 pub fn snapshot_chunks(epoch: Epoch, replica: &Replica, records: Vec<Record>) -> impl Iterator<Item = SnapshotChunk> {
     let (mut chunks, mut records) = (Vec::new(), records.into_iter().peekable());
-    while records.peek().is_some() {
+    let mut ids = replica.request_ids.iter().peekable();
+    while records.peek().is_some() || ids.peek().is_some() {
         let (mut size, mut chunk) = (0, Vec::new());
         while let Some(record) = records.next_if(|next| chunk.is_empty() || size + next.bytes() <= MAX_CHUNK_BYTES) {
             size += record.bytes();
             chunk.push(record);
         }
-        let number = chunks.len() as u32;
-        let last = records.peek().is_none();
-        chunks.push(SnapshotChunk { epoch, number, last, records: chunk.into(), committed: replica.committed });
+        let request_ids = ids.by_ref().take(MAX_CHUNK_BYTES.saturating_sub(size) / size_of::<u64>()).collect();
+        let (number, last) = (chunks.len() as u32, records.peek().is_none() && ids.peek().is_none());
+        let (records, committed) = (chunk.into(), replica.committed);
+        chunks.push(SnapshotChunk { epoch, number, last, records, request_ids, committed });
     }
     chunks.into_iter()
 }
@@ -557,6 +559,9 @@ impl Coordination {
         if leader.ttl_tracker.exceeds(self.longest_ttl, &request) {
             let parked = leader.ttl_tracker.park(from, number, request, self.limits.requests);
             return parked.err().map(|denial| (replica.state.revision(), denial));
+        }
+        if let Err(denial) = replica.check_request_id(&request) {
+            return Some((replica.state.revision(), denial));
         }
         let epoch = leader.grant.epoch;
         let kind = EntryKind::Request { from: (from.clone(), number), request };

@@ -26,6 +26,7 @@ mod log;
 mod longest_ttl;
 mod replica;
 mod replica_choice;
+mod request_ids;
 mod requests;
 mod rules;
 mod saved;
@@ -189,6 +190,9 @@ impl Coordination {
     /// Does the periodic work, once per heartbeat. `is_view_current` says whether the grant's view is the current view, and has
     /// quorum.
     pub fn on_timer(&mut self, now: Instant, is_view_current: bool, out: Out<'_>) {
+        if let Some(replica) = &mut self.replica {
+            replica.request_ids.expire(now);
+        }
         self.tick(now, is_view_current, out);
         self.forward_requests(now, out);
     }

@@ -6,13 +6,14 @@ use alloc::{sync::Arc, vec::Vec};
 use super::{
     history::History,
     log::Log,
+    request_ids::{MAX_REQUEST_IDS, RequestIds},
     state::{Applied, Record, State, StateEvent},
     timers::{TimerKey, Timers},
 };
 use crate::{
     settings::Limits,
     types::{Epoch, Instant, Revision},
-    wire::{Begin, Entry, EntryKind, Head},
+    wire::{Begin, Denial, Entry, EntryKind, Head, LimitKind, Request},
 };
 
 /// One node's copy of the log, and the state that results from it.
@@ -24,6 +25,7 @@ pub struct Replica {
     pub committed: Revision,
     pub timers: Timers,
     pub history: History,
+    pub request_ids: RequestIds,
     /// Whether watchers do not know yet that the replica was replaced.
     pub replaced: bool,
 }
@@ -37,6 +39,7 @@ impl Replica {
             history: History::after(revision),
             committed,
             timers: Timers::default(),
+            request_ids: RequestIds::default(),
             replaced: true,
             state,
         }
@@ -117,6 +120,17 @@ impl Replica {
         Some((entry, applied))
     }
 
+    /// Refuses a retry that its session could mistake for a new request (C6).
+    pub fn check_request_id(&self, request: &Request) -> Result<(), Denial> {
+        match self.state.digest_if_new(request) {
+            Some(digest) if self.request_ids.contains(digest) => Err(Denial::Forgotten),
+            Some(_) if self.request_ids.len() >= MAX_REQUEST_IDS && !request.act.only_keeps_or_releases() => {
+                Err(Denial::Limit { what: LimitKind::Requests, limit: MAX_REQUEST_IDS as u64 })
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Tries an entry at the primary. Appends it to the log unless it is refused.
     pub fn propose(&mut self, now: Instant, epoch: Epoch, kind: EntryKind, limits: &Limits) -> (Arc<Entry>, Applied) {
         let entry = Arc::new(Entry { revision: self.log.end().0.next(), epoch, kind });
@@ -142,6 +156,10 @@ impl Replica {
         let applied = self.state.apply(entry, limits);
         if matches!(entry.kind, EntryKind::Begin(_)) {
             self.timers.resume(now);
+        }
+        if let Some(digest) = applied.dropped_request {
+            self.request_ids.insert(now, digest);
+            self.request_ids.expire(now);
         }
         for clock in &applied.clocks {
             self.timers.start(now, clock.clone());
@@ -182,9 +200,38 @@ mod tests {
 
     use super::{Replica, State};
     use crate::{
-        types::{Epoch, Instant, Revision},
-        wire::{Entry, EntryKind},
+        coordination::leader::snapshot_chunks,
+        settings::Limits,
+        types::{Duration, Epoch, Instant, NodeName, Path, Revision, Secret, SessionId},
+        wire::{Act, Denial, Entry, EntryKind, Opening, Request},
     };
+
+    #[test]
+    fn c6_retry_is_refused_for_a_while_after_its_response_was_dropped() {
+        let (mut replica, node, secret) = (Replica::new(State::new(Epoch(1), false), Revision(0)), NodeName::lowest(), Secret([7; 16]));
+        let mut run = |request: Request| {
+            replica.check_request_id(&request).unwrap();
+            let kind = EntryKind::Request { from: (node.clone(), 0), request };
+            replica.propose(Instant::ZERO, Epoch(1), kind, &Limits::default()).1.outcome.unwrap();
+        };
+        let (ttl, (label, group, client)) = (Duration::from_secs(600), <_>::default());
+        let opening = Opening { ttl, secret, label, group, client, node: node.clone(), member: None };
+        run(Request { session: None, id: None, act: Act::Open(opening), permission: None });
+        let bind = |number: u32| Request {
+            session: Some((SessionId { epoch: Epoch(1), number: 1 }, secret)),
+            id: Some(alloc::format!("{number}").into()),
+            act: Act::Bind { path: Path::new("a").unwrap(), value: [].into(), shared: false, expected: None },
+            permission: None,
+        };
+        (0..70).map(bind).for_each(run);
+        assert_eq!([0, 69, 70].map(|number| replica.check_request_id(&bind(number))), [Err(Denial::Forgotten), Ok(()), Ok(())]);
+        let chunks = snapshot_chunks(Epoch(1), &replica, replica.records(Instant::ZERO));
+        assert_eq!(chunks.map(|chunk| chunk.request_ids.len()).sum::<usize>(), 6);
+        for (seconds, is_refused) in [(89, true), (91, false)] {
+            replica.request_ids.expire(Instant::ZERO + Duration::from_secs(seconds));
+            assert_eq!(replica.check_request_id(&bind(0)).is_err(), is_refused);
+        }
+    }
 
     #[test]
     fn s2_a_member_applies_only_committed_entries() {

@@ -19,6 +19,7 @@
 mod claims;
 mod directive;
 mod effect;
+mod failover_wait;
 mod fencer;
 mod member;
 mod participants;
@@ -69,10 +70,10 @@ use effect::Out;
 pub use fencer::DeviceCheck;
 use member::Member;
 pub use member::{FenceEvent, FenceWork};
+pub use failover_wait::{FailoverWait, failover_waits};
 pub use primary::{
     Absences, Conditions, FenceStage, NodeFencing, RETURN_TIME, SwitchoverPlan, Tickets, failover_times, fence_waits,
-    freeze_warning, new_service_with_role, removes_maintained_role, role_change_error, runner_releases,
-    storage_warning,
+    new_service_with_role, removes_maintained_role, role_change_error, runner_releases,
 };
 use primary::{Outbox, Primary};
 

@@ -67,7 +67,7 @@ use self::{
 };
 pub use self::{
     duties::{is_unmanaged, runner_releases},
-    fence_status::{FenceStage, NodeFencing, freeze_warning, storage_warning},
+    fence_status::{FenceStage, NodeFencing},
     fencing::{Absences, Conditions, RETURN_TIME},
     forecast::{failover_times, fence_waits},
     role_changes::{new_service_with_role, removes_maintained_role, role_change_error},

@@ -12,7 +12,7 @@ use super::{
     directive::DirectiveError,
     member::AWAITS_OPERATOR,
     placement::place,
-    primary::{NodeFencing, Primary, is_unmanaged, storage_warning},
+    primary::{NodeFencing, Primary, is_unmanaged},
 };
 use crate::{
     database::{catalog::Catalog, fencing::DutyKind},
@@ -57,8 +57,6 @@ pub struct RecoveryStatus {
     pub halted: BTreeSet<ServiceName>,
     /// The fencing status of nodes.
     pub fencing: Vec<NodeFencing>,
-    /// Warnings about storage without fencing.
-    pub warnings: Vec<String>,
     /// Whether the whole cluster shuts down.
     pub shuts_down: bool,
     /// The running instances of the services with a promoted role.
@@ -168,7 +166,6 @@ impl Primary {
             queued: self.rollouts.queued.clone(),
             halted: self.rollouts.halted.keys().cloned().collect(),
             fencing: self.fence_status(),
-            warnings: services.values().filter_map(|service| storage_warning(&self.catalog, service)).collect(),
             shuts_down: self.shuts_down,
             replicas: self.replica_statuses(),
         }

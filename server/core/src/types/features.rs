@@ -8,7 +8,7 @@ use core::{fmt, ops::BitOr};
 pub struct Features(pub u64);
 
 /// The features of this release and their names. A bit and its name never change, and are never reused.
-const FEATURE_NAMES: [(Features, &str); 7] = [
+const FEATURE_NAMES: [(Features, &str); 8] = [
     (Features::ACCESS_RULES, "access-rules"),
     (Features::TICKETS, "tickets"),
     (Features::VALUE_HISTORY, "value-history"),
@@ -16,6 +16,7 @@ const FEATURE_NAMES: [(Features, &str); 7] = [
     (Features::FENCING, "fencing"),
     (Features::ROLES, "roles"),
     (Features::ETCD_KEYS, "etcd-keys"),
+    (Features::NAMED_RISKS, "named-risks"),
 ];
 
 impl Features {
@@ -33,8 +34,10 @@ impl Features {
     pub const ROLES: Self = Self(1 << 5);
     /// The key space of etcd's clients. An agent without it would skip its changes, and leave it out of backups.
     pub const ETCD_KEYS: Self = Self(1 << 6);
+    /// `accept_risks`, `resource_name` and `promoted.replication`. An agent without it would drop them from definitions.
+    pub const NAMED_RISKS: Self = Self(1 << 7);
     /// The features that the previous release lacks. Only these can be disabled.
-    pub const NEW: Self = Self(0);
+    pub const NEW: Self = Self::NAMED_RISKS;
 
     /// All features of this release.
     #[must_use]
@@ -93,7 +96,7 @@ impl BitOr for Features {
     }
 }
 
-/// Prints the names, separated by commas. A feature of a later release has its number instead, as in `feature-7`.
+/// Prints the names, separated by commas. A feature of a later release has its number instead, as in `feature-8`.
 impl fmt::Display for Features {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = |single: Self| match FEATURE_NAMES.into_iter().find(|(feature, _)| *feature == single) {

@@ -145,6 +145,19 @@ pub struct RoleRules {
     pub has_score_command: bool,
     /// Time in which a replica must reach a score of its primary to stay in sync.
     pub max_lag: Duration,
+    /// How the replicas get the writes of their primary.
+    pub replication: Replication,
+}
+
+/// How replicas get the writes of their primary. It decides what a failover waits for (P7).
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum Replication {
+    /// Only the last primary is known to have all writes, so nothing replaces it that has not caught up.
+    Unknown,
+    /// The last writes may be lost with the node of the primary, or if it keeps failing.
+    Asynchronous,
+    /// Any `min_ready` replicas have all confirmed writes.
+    Synchronous,
 }
 
 impl RoleRules {
@@ -153,10 +166,10 @@ impl RoleRules {
     /// Number of runs of the score command that `max_lag` spans at least.
     pub const MIN_LAG_INTERVALS: u32 = 3;
 
-    /// Returns rules with the default `max_lag`.
+    /// Returns rules for asynchronous replication, with the default `max_lag`.
     #[must_use]
     pub const fn new(min_ready: u32, has_score_command: bool) -> Self {
-        Self { min_ready, has_score_command, max_lag: Self::DEFAULT_MAX_LAG }
+        Self { min_ready, has_score_command, max_lag: Self::DEFAULT_MAX_LAG, replication: Replication::Asynchronous }
     }
 }
 
@@ -165,6 +178,8 @@ impl RoleRules {
 pub struct Safeguards {
     /// Whether a failover needs proof.
     pub fencing: Fencing,
+    /// Whether a failover of the service's promoted role needs proof, even if that of its instances does not.
+    pub fences_role: bool,
     /// Whether to fence a member on which the instance fails to stop.
     pub fence_on_stop_failure: bool,
     /// Whether the service controls something that exists outside its processes: an OCF resource or a systemd unit.
@@ -179,9 +194,9 @@ pub enum Fencing {
     /// A timeout is enough.
     #[default]
     None,
-    /// The default for storage: required in a cluster that has a fence device.
-    IfConfigured,
-    /// Only proof is enough.
+    /// Only proof is enough, because the service outlives its processes (F9).
+    Implied,
+    /// Only proof is enough, because the service is storage or its definition says so.
     Required,
 }
 
@@ -277,10 +292,10 @@ impl Service {
         Some((self.placement.with.as_ref()?, rules))
     }
 
-    /// Returns whether the service is storage: a known kind of storage, or any service that requires fencing itself.
+    /// Returns whether the service is storage: a known kind of storage, or any service whose definition requires fencing.
     #[must_use]
     pub fn is_storage(&self) -> bool {
-        self.safeguards.fencing != Fencing::None
+        self.safeguards.fencing == Fencing::Required
     }
 
     /// Whether instances can continue with another definition, as far as recovery knows.

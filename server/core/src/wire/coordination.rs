@@ -117,6 +117,8 @@ pub struct SnapshotChunk {
     pub last: bool,
     /// The records of the chunk.
     pub records: Arc<[Record]>,
+    /// Digests of the ids of recent requests whose responses their sessions have dropped.
+    pub request_ids: Arc<[u64]>,
     /// Last revision that a majority holds.
     pub committed: Revision,
 }

@@ -372,7 +372,7 @@ pub enum Denial {
         /// The reason.
         reason: AbortReason,
     },
-    /// The generation ended so long ago that its result is unknown.
+    /// The request, or the generation of its barrier, ended so long ago that its result is unknown.
     Forgotten,
     /// The session belongs to an agent, for its services.
     OfAgent,

@@ -151,6 +151,14 @@ impl From<Arc<str>> for RequestKey {
     }
 }
 
+impl RequestKey {
+    /// Returns a digest of the id and of the session with this secret. Other sessions cannot make theirs collide with it.
+    #[must_use]
+    pub fn digest_in(&self, secret: Secret) -> u64 {
+        SipHasher13::new_with_key(&secret.0).hash(self.id.as_bytes())
+    }
+}
+
 impl core::fmt::Display for RequestKey {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         f.write_str(&self.id)

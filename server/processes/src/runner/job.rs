@@ -7,6 +7,7 @@ use super::{
     machine::Machine,
     signals::kill,
     state::{Job, Phase, Role},
+    tripwires,
 };
 use crate::{
     end::{StopOutcome, StopReason},
@@ -35,6 +36,9 @@ impl Machine {
             }
         };
         self.begin_job(&argv, role, limit)?;
+        if let Some(job) = self.job.as_ref().filter(|_| role != Role::Start) {
+            tripwires::start(job.group).map_err(|error| Refusal::System(error.to_string()))?;
+        }
         if role == Role::Daemon {
             self.phase = Phase::Up;
         }

@@ -13,6 +13,7 @@
 //!     hook.rs       reports the end when no agent is connected
 //!   children.rs, timer.rs, connection.rs, notify.rs: a thread each, which waits and wakes the loop
 //!   daemons.rs   a thread that records detached children, in case the runner is killed
+//!   tripwires.rs a thread that has the kernel kill the processes of a daemon or a task with the runner
 //!   writer.rs    a thread that changes files while the instance has processes
 //!   log/         the output, in threads of its own
 //! ```
@@ -42,6 +43,7 @@ mod state;
 mod stopping;
 mod thread;
 mod timer;
+mod tripwires;
 mod writer;
 
 use std::{

@@ -3,13 +3,58 @@
 use std::{fs, time::Duration};
 
 use quorate_processes::{
-    AdoptOutcome, Kind, LaunchError, RemainsError, RightToRun, StopOutcome, StopReason, SweepOutcome, adopt, sweep,
+    AdoptOutcome, Kind, LaunchError, RemainsError, RightToRun, StopOutcome, StopReason, SweepOutcome, adopt, kill_processes, sweep,
 };
 
 use crate::{
     commands::commands,
     support::{Fixture, sh, state, wait_for},
 };
+
+const O_ASYNC: u32 = 0o20000;
+
+#[tokio::test]
+async fn s3_kernel_kills_a_daemon_with_its_runner() {
+    let fixture = Fixture::new();
+    let script = r#"
+        trap "" TERM HUP IO PIPE
+        sh -c 'echo $$ > child; exec sleep 1000' &
+        setsid sh -c 'echo $$ > detached; exec sleep 1000' &
+        exec sleep 1000"#;
+    let mut service = fixture.start(fixture.daemon(script)).await;
+    let pids = [service.wait_for_pid().await, fixture.read_number("child").await, fixture.read_number("detached").await];
+    let runner = procfs::process::Process::new(pids[0]).unwrap().stat().unwrap().ppid;
+    let is_tripwire = |file: &fs::DirEntry| {
+        let info = fs::read_to_string(file.path()).unwrap_or_default();
+        let flags = info.lines().find_map(|line| u32::from_str_radix(line.strip_prefix("flags:")?.trim(), 8).ok());
+        flags.is_some_and(|flags| flags & O_ASYNC != 0)
+    };
+    let ends = || fs::read_dir(format!("/proc/{runner}/fdinfo")).unwrap().flatten().filter(is_tripwire).count();
+    wait_for("a tripwire for each group", || (ends() == 4).then_some(())).await;
+    service.kill_runner().await;
+    wait_for("their end", || pids.iter().all(|pid| matches!(state(*pid), None | Some('Z'))).then_some(())).await;
+}
+
+/// The kill of a role must not hit the command that cleans up after its replica.
+#[tokio::test]
+async fn kill_leaves_a_running_cleanup_alone() {
+    let fixture = Fixture::new();
+    let stop = "echo 1 > stopping; until test -e may-go; do sleep 0.05; done";
+    let mut program = commands(&fixture, "echo 1 > started", "exit 0", stop);
+    if let Kind::Commands { timeout, .. } = &mut program.kind {
+        *timeout = Duration::from_secs(60);
+    }
+    let mut service = fixture.start(program).await;
+    fixture.read_number("started").await;
+    service.kill_runner().await;
+    let Ok(AdoptOutcome::Remains(remains)) = adopt(&fixture.folder()).await else { panic!("no remains") };
+    let cleanup = tokio::spawn(remains.clean(Duration::from_secs(10)));
+    fixture.read_number("stopping").await;
+    let result = kill_processes(&fixture.folder()).await;
+    fs::write(fixture.file("may-go"), "").unwrap();
+    assert_eq!(cleanup.await.unwrap().unwrap().stop, Some(StopOutcome::Done));
+    assert!(result.is_err());
+}
 
 #[tokio::test]
 async fn sweep_kills_processes_of_killed_runner() {
@@ -19,11 +64,11 @@ async fn sweep_kills_processes_of_killed_runner() {
         (setsid sh -c 'echo $$ > second; exec sleep 1000' &) &
         env -i setsid --fork sh -c 'echo $$ > third; exec sleep 1000' &
         env -i prlimit --locks=unlimited: setsid --fork sh -c 'echo $$ > unmarked; exec sleep 1000' &
-        exec sleep 1000"#;
-    let mut service = fixture.start(fixture.daemon(script)).await;
+        sleep 1000 & echo $! > plain"#;
+    let mut service = fixture.start(commands(&fixture, script, "exit 0", "exit 0")).await;
     let unmarked = fixture.read_number("unmarked").await;
     let pids = [
-        service.wait_for_pid().await,
+        fixture.read_number("plain").await,
         fixture.read_number("first").await,
         fixture.read_number("second").await,
         unmarked,
@@ -32,7 +77,7 @@ async fn sweep_kills_processes_of_killed_runner() {
     wait_for("the record", || record().filter(|text| text.contains(&format!("\"pid\":{unmarked},")))).await;
     let third = fixture.read_number("third").await;
     service.kill_runner().await;
-    assert!(pids.map(state).iter().all(Option::is_some), "they outlive it, which is the problem");
+    assert!(pids.map(state).iter().all(Option::is_some), "what commands have started outlives it");
     let Ok(AdoptOutcome::Remains(remains)) = adopt(&fixture.folder()).await else { panic!("no remains") };
     let found: Vec<_> = remains.processes().unwrap().iter().map(|process| process.pid).collect();
     assert!(pids.iter().chain([&third]).all(|pid| found.contains(pid)), "{pids:?} and {third} in {found:?}");

@@ -31,20 +31,20 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The error that sends the caller to another agent. A store that fails reports its cause itself.
 const STALE_ERROR: ApiError = ApiError::Stale(StaleReason::Database);
 
-/// Streams a backup. The backup has every change that was confirmed before the call, or is marked as stale.
+/// Streams a backup. The backup has every change that was confirmed before the call, unless it may be stale and is marked so.
 ///
 /// # Errors
 /// Those of [`Caller::database`]; [`ApiError::ClusterState`] when there are values, and no copy of them here.
 pub async fn backup(
     caller: &Caller,
-    requires_quorum: bool,
+    may_be_stale: bool,
 ) -> Result<impl Stream<Item = Result<BackupResponse, Status>> + use<>, ApiError> {
     caller.check_cluster()?;
     if caller.handle.inspect(|access| access.is_catching_up()).await? {
         return Err(STALE_ERROR);
     }
     let (view, revision, stale) = values_snapshot(caller).await?;
-    if stale && requires_quorum {
+    if stale && !may_be_stale {
         return Err(STALE_ERROR);
     }
     // The database is read last, so that it has all features that the values need.

@@ -60,9 +60,9 @@ impl AdminService for Handlers {
 
     async fn backup(&self, request: Request<BackupRequest>) -> RpcResult<Self::BackupStream> {
         let caller = Caller::of(&request)?;
+        let requires_quorum = request.extensions().get::<super::staleness::RequiresQuorum>().is_some();
         // In a box, since the compiler does not lay out futures that nest more deeply.
-        let backup =
-            Box::pin(backup::backup(&caller, request.extensions().get::<super::staleness::RequiresQuorum>().is_some()));
+        let backup = Box::pin(backup::backup(&caller, request.get_ref().allow_stale && !requires_quorum));
         let backup = backup.await?;
         caller.audit("backup requested");
         Ok(Response::new(Box::pin(backup)))

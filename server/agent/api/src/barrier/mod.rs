@@ -25,7 +25,7 @@ use super::shared::{
     implicit::ImplicitSession,
     object_watch::{ObjectUpdate, ObjectWatch},
     page::{self, PageTokens},
-    request::{claimable_path, label, parse_duration, path, request_id},
+    request::{is_latest, claimable_path, label, parse_duration, path, request_id},
     watch::{BOOKMARK_INTERVAL, Watch, stream},
 };
 
@@ -165,8 +165,10 @@ impl BarrierService for Handlers {
 
     async fn get_barrier(&self, request: Request<GetBarrierRequest>) -> RpcResult<GetBarrierResponse> {
         let caller = Caller::of(&request)?;
-        let barrier_path = caller.readable_path("path", &request.into_inner().path)?;
-        let (result, revision) = caller.read_state(false, move |access| read_barrier(access, &barrier_path)).await?;
+        let request = request.into_inner();
+        let barrier_path = caller.readable_path("path", &request.path)?;
+        let read = move |access: NodeReader<'_>| read_barrier(access, &barrier_path);
+        let (result, revision) = caller.read_state(is_latest(request.consistency), read).await?;
         let barrier = Some(result.ok_or(ApiError::Denied(Denial::NotThere))?);
         Ok(Response::new(GetBarrierResponse { header: caller.header_at_revision(revision), barrier }))
     }
@@ -185,7 +187,7 @@ impl BarrierService for Handlers {
                 access.state().into_iter().flat_map(|state| barriers(state, &reader_filter, &reader_prefix, after));
             all.filter(|barrier| barrier.path != after).take(size + 1).collect::<Vec<_>>()
         };
-        let (mut barriers, revision) = caller.read_state(false, page).await?;
+        let (mut barriers, revision) = caller.read_state(is_latest(request.consistency), page).await?;
         let next_page_token =
             page::truncate(&mut barriers, size).map(|last| listing.after_text(&last.path)).unwrap_or_default();
         Ok(Response::new(ListBarriersResponse {
@@ -216,7 +218,7 @@ impl BarrierService for Handlers {
         let request = request.into_inner();
         let (proof, id) = (caller.session_proof(&request.session)?, request_id(&request.request_id)?);
         let act = Act::Abort { path: path("path", &request.path)?, reason: label("reason", &request.reason)? };
-        let (done, revision) = caller.coordinate(Some(proof), id, act).await?;
+        let (done, revision) = caller.change_once(proof, (id, request.request_age), act).await?;
         let Done::Aborted { generation } = done else {
             return Err(ApiError::Internal("unexpected response to AbortBarrier").into());
         };

@@ -60,7 +60,7 @@ impl ElectionService for Handlers {
         let request = request.into_inner();
         let (proof, id) = (caller.session_proof(&request.session)?, request_id(&request.request_id)?);
         let act = Act::Proclaim { path: path("path", &request.path)?, value: request.value.into() };
-        let (_, revision) = caller.coordinate(Some(proof), id, act).await?;
+        let (_, revision) = caller.change_once(proof, (id, request.request_age), act).await?;
         Ok(Response::new(ProclaimResponse { header: caller.header_at_revision(revision) }))
     }
 
@@ -69,7 +69,7 @@ impl ElectionService for Handlers {
         let request = request.into_inner();
         let (proof, id) = (caller.session_proof(&request.session)?, request_id(&request.request_id)?);
         let act = Act::Release { path: path("path", &request.path)?, kind: NameKind::Election, token: None };
-        let (_, revision) = caller.coordinate(Some(proof), id, act).await?;
+        let (_, revision) = caller.change_once(proof, (id, request.request_age), act).await?;
         Ok(Response::new(ResignResponse { header: caller.header_at_revision(revision) }))
     }
 

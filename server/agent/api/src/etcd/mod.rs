@@ -70,11 +70,13 @@ impl Caller {
         self.request_keys(kind).await
     }
 
-    /// Reads the copy of this node, or asks the leader if that copy is missing, lags, or is behind an earlier answer of this agent.
+    /// Reads the copy of this node, or asks the leader if that copy is missing, stale, or behind an earlier answer of this agent.
     pub async fn read_keys_locally<T: Message + Default>(&self, kind: Kind) -> Revised<T> {
         self.check_cluster()?;
         let min_index = if matches!(kind, Kind::Events(_)) { 0 } else { self.etcd_status().index };
-        if self.handle.readiness().stale != Some(StaleReason::Database)
+        // The clients of etcd cannot see that a key is stale. Their watches and the status go on without quorum.
+        let stale = self.handle.readiness().stale_storage();
+        if stale.is_none_or(|reason| reason != StaleReason::Database && !matches!(kind, Kind::Read(_)))
             && self
                 .handle
                 .store()

@@ -12,16 +12,15 @@ use quorate_core::{
         Applied, ChangeKind,
         catalog::{Catalog, Edit},
     },
-    recovery::{freeze_warning, storage_warning},
     types::fencing::FenceConfig,
 };
 use quorate_proto::v1::{self, ConfigureFencingRequest, ConfigureFencingResponse};
 use tokio::time::{Duration, Instant, timeout_at};
 
-use crate::shared::{
+use crate::{recovery::risks, shared::{
     context::{Caller, Context},
     error::ApiError,
-};
+}};
 
 /// Time to fetch the metadata of all fence agents. The plan must arrive within the default timeout of clients.
 const METADATA_TIMEOUT: Duration = Duration::from_secs(2);
@@ -42,9 +41,9 @@ pub(super) async fn configure(
     let (mut after, edits) = (Catalog::clone(&before), vec![Edit::Fencing(Arc::new(config))]);
     after.apply(edits.clone());
     let changes = describe_changes(&before, &after);
-    let mut warnings = warnings(caller, &after.fencing.config).await;
-    warnings.extend(after.services.values().filter_map(|service| storage_warning(&after, service)));
-    warnings.extend(after.services.values().filter_map(|service| freeze_warning(&after, service)));
+    let resets = after.definitions().filter(|service| risks::node_reset(&before, service).is_none());
+    risks::check(&after, resets.filter_map(|of| Some((of.name.clone(), risks::node_reset(&after, of)?))).collect())?;
+    let warnings = warnings(caller, &after.fencing.config).await;
     if !changes.is_empty() && !request.dry_run {
         if request.expected_revision.is_some_and(|expected| expected != revision) {
             return Err(OUTDATED_ERROR);
@@ -70,11 +69,6 @@ fn describe_changes(before: &Catalog, after: &Catalog) -> Vec<String> {
     if old.delay != new.delay && !new.devices.is_empty() {
         changes.push(format!("~ a lost node has {:?} to return", new.delay));
     }
-    let protected =
-        after.services.values().filter(|service| after.requires_fencing(service) && !before.requires_fencing(service));
-    changes.extend(
-        protected.map(|service| format!("~ service {} uses storage, and requires fencing from now on", service.name)),
-    );
     changes
 }
 
@@ -96,7 +90,7 @@ async fn warnings(context: &Context, config: &FenceConfig) -> Vec<String> {
             );
         }
         let mut problems = match agents.get(&entry.agent) {
-            Some(Ok(Some(description))) => agent_problems(&entry, description.clone()),
+            Some(Ok(Some(description))) => agent_problems(&entry, description),
             Some(Err(error)) => vec![format!("on {}: {error}", context.info.identity.name)],
             Some(Ok(None)) | None => Vec::new(),
         };
@@ -109,12 +103,10 @@ async fn warnings(context: &Context, config: &FenceConfig) -> Vec<String> {
     warnings
 }
 
-fn agent_problems(device: &v1::FenceDevice, mut description: v1::ServiceAgent) -> Vec<String> {
-    // Fence agents mark both the old and the new name of a parameter as required.
-    description.parameters.iter_mut().for_each(|parameter| parameter.required = false);
+fn agent_problems(device: &v1::FenceDevice, description: &v1::ServiceAgent) -> Vec<String> {
     let parameters = device.parameters.clone().into_iter().chain(device.secrets.clone()).collect();
     let mut problems =
-        metadata::parameter_errors(&v1::OcfAgent { agent: device.agent.clone(), parameters }, &description);
+        metadata::unknown_parameters(&v1::OcfAgent { agent: device.agent.clone(), parameters }, description);
     if description.actions.iter().all(|action| action.name != "status") {
         problems.push(format!("{} has no action `status`, so it gives no proof", device.agent));
     }

@@ -69,7 +69,7 @@ async fn release(caller: &Caller, request: ReleaseLockRequest) -> Result<Release
     let (proof, id) = (caller.session_proof(&request.session)?, request_id(&request.request_id)?);
     let token = request.token.map(|token| Token { epoch: Epoch(token.epoch), counter: token.counter });
     let act = Act::Release { path: path("path", &request.path)?, kind: NameKind::Lock, token };
-    let (_, revision) = caller.coordinate(Some(proof), id, act).await?;
+    let (_, revision) = caller.change_once(proof, (id, request.request_age), act).await?;
     Ok(ReleaseLockResponse { header: caller.header_at_revision(revision) })
 }
 

@@ -37,7 +37,7 @@ async fn bind(caller: &Caller, request: BindNameRequest) -> Result<BindNameRespo
         expected: request.expected_revision.map(Revision),
     };
     let (proof, id) = (caller.session_proof(&request.session)?, request_id(&request.request_id)?);
-    let (done, revision) = caller.coordinate(Some(proof), id, act).await?;
+    let (done, revision) = caller.change_once(proof, (id, request.request_age), act).await?;
     let Done::Bound { token: granted, modified } = done else {
         return Err(ApiError::Internal("unexpected response to BindName"));
     };
@@ -48,7 +48,7 @@ async fn bind(caller: &Caller, request: BindNameRequest) -> Result<BindNameRespo
 async fn unbind(caller: &Caller, request: UnbindNameRequest) -> Result<UnbindNameResponse, ApiError> {
     let act = Act::Unbind { path: path("path", &request.path)?, expected: request.expected_revision.map(Revision) };
     let (proof, id) = (caller.session_proof(&request.session)?, request_id(&request.request_id)?);
-    let (_, revision) = caller.coordinate(Some(proof), id, act).await?;
+    let (_, revision) = caller.change_once(proof, (id, request.request_age), act).await?;
     Ok(UnbindNameResponse { header: caller.header_at_revision(revision) })
 }
 

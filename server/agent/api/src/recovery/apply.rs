@@ -13,9 +13,9 @@ use quorate_core::{
         Applied, ChangeKind,
         catalog::{Catalog, CatalogError, Edit, MAX_SERVICES},
     },
-    recovery::{TICKETS_PREFIX, failover_times},
+    recovery::{TICKETS_PREFIX, failover_times, failover_waits},
     types::{
-        Duration, ServiceName,
+        Duration, Features, ServiceName,
         service::{MAX_LOSS_TIME, Service},
     },
 };
@@ -26,10 +26,10 @@ use quorate_proto::{
 
 use super::{
     ApiError, MAX_ATTEMPTS, RecoveryRpc, rights,
+    risks::{self, Hazards},
     safeguards::{
-        fence_wait_warnings, fencing_warning, group_warning, growth_warning, inheritance_warning, loss_timeout_warning,
-        preference_warning, replica_warning, rolling_warning, shrink_warning, stop_timeout_warning, ticket_warning,
-        token_warning, undemoted_primary_warning,
+        fence_wait_warnings, inheritance_warning, loss_timeout_warning, preference_warning, replica_warning,
+        rolling_warning, shrink_warning, stop_failure_warning, stop_timeout_warning,
     },
 };
 
@@ -71,30 +71,32 @@ impl RecoveryRpc {
             if edits.is_empty() {
                 return Ok(response);
             }
-            response.warnings = definition_warnings(&edits, &mut descriptions).await;
-            response.warnings.extend(services.values().filter_map(|item| fencing_warning(&changed, &fenced, item)));
+            if request.services.iter().any(definition::uses_named_risks) {
+                self.0.check_features(Features::NAMED_RISKS).await?;
+            }
+            let mut hazards;
+            (response.warnings, hazards) = check_definitions(&edits, &mut descriptions).await;
+            hazards.extend(services.values().flat_map(|service| risks::of_change(catalog, &changed, service)));
+            hazards.extend(self.check_storage(&changed, &edits).await?);
+            risks::check(&changed, hazards)?;
             response.warnings.extend(self.late_fencing_warnings(newly_fenced).await?);
             for warning in [
-                ticket_warning,
-                token_warning,
+                stop_failure_warning,
                 rolling_warning,
-                group_warning,
                 preference_warning,
                 stop_timeout_warning,
                 loss_timeout_warning,
                 replica_warning,
-                undemoted_primary_warning,
-                growth_warning,
                 inheritance_warning,
             ] {
                 response.warnings.extend(services.values().filter_map(|service| warning(catalog, &changed, service)));
             }
-            response.warnings.extend(self.check_storage(&changed, &edits).await?);
             self.0.check_open_probes(catalog, &changed)?;
             self.check_first_scores(&database, &changed).await?;
             response.warnings.extend(self.check_absences(&database, &changed).await?);
             if has_duties {
                 response.failover_times = new_failover_times(catalog, &changed);
+                response.failover_waits = new_failover_waits(catalog, &changed);
                 response.warnings.extend(fence_wait_warnings(catalog, &changed));
                 response.warnings.extend(self.check_preferred_nodes(&database, &changed).await?);
             }
@@ -154,6 +156,12 @@ fn new_failover_times(before: &Catalog, after: &Catalog) -> Vec<v1::FailoverTime
     let known = failover_times(before);
     let times = failover_times(after).into_iter().filter(|(name, time)| known.get(name) != Some(time));
     times.map(|(name, time)| v1::FailoverTime { service: name.to_string(), time: time.try_into().ok() }).collect()
+}
+
+fn new_failover_waits(before: &Catalog, after: &Catalog) -> Vec<v1::FailoverWait> {
+    let (known, all) = (failover_waits(before), failover_waits(after));
+    let new = all.difference(&known);
+    new.map(|(name, wait)| v1::FailoverWait { service: name.to_string(), reason: wait.to_string() }).collect()
 }
 
 /// Reads the definitions, and reports all their faults at once.
@@ -260,13 +268,13 @@ fn validate(catalog: &Catalog, edits: &[Edit], max_loss_time: Duration) -> Resul
     if errors.is_empty() { Ok(changed) } else { Err(ApiError::ServiceInvalid(errors.join("; "))) }
 }
 
-/// Returns warnings about keys without effect, and about parameters of the resource agents that this node has.
-/// `descriptions` caches their metadata.
-async fn definition_warnings(
+/// Returns warnings about keys without effect, and what follows from the metadata of the resource agents that this node
+/// has. `descriptions` caches those.
+async fn check_definitions(
     edits: &[Edit],
     descriptions: &mut BTreeMap<String, Option<v1::ServiceAgent>>,
-) -> Vec<String> {
-    let mut warnings = Vec::new();
+) -> (Vec<String>, Hazards) {
+    let (mut warnings, mut hazards) = (Vec::new(), Hazards::new());
     for edit in edits {
         let (Edit::Put(service) | Edit::UpdateInPlace(service)) = edit else { continue };
         let message = definition::message(service);
@@ -277,12 +285,21 @@ async fn definition_warnings(
             let description = metadata::describe(&agent.agent).await.ok().flatten();
             descriptions.insert(agent.agent.clone(), description);
         }
-        let description = descriptions.get(&agent.agent).and_then(Option::as_ref);
-        let errors = description.map(|description| metadata::parameter_errors(&agent, description)).unwrap_or_default();
-        let role = description.and_then(|of| metadata::role_warning(of, service.role().is_some(), service.is_single()));
-        warnings.extend(errors.into_iter().chain(role).map(|fault| format!("service {}: {fault}", service.name)));
+        let Some(Some(description)) = descriptions.get(&agent.agent) else { continue };
+        let (name, mut faults) = (&agent.agent, metadata::missing_parameters(&agent, description));
+        let unknown = metadata::unknown_parameters(&agent, description);
+        hazards.extend(unknown.into_iter().map(|text| (service.name.clone(), (v1::Risk::UnknownParameters, text))));
+        match (metadata::can_promote(description), service.role()) {
+            (true, None) if !service.is_single() => {
+                let text = format!("{name} has a promoted role, and without one each instance may accept writes: add `promoted`");
+                hazards.push((service.name.clone(), (v1::Risk::SeveralPrimaries, text)));
+            }
+            (false, Some(_)) => faults.push(format!("{name} has no action `promote`, so its promotion will fail")),
+            _ => {}
+        }
+        warnings.extend(faults.into_iter().map(|fault| format!("service {}: {fault}", service.name)));
     }
-    warnings
+    (warnings, hazards)
 }
 
 /// Returns faults for services that share a systemd unit: each would stop what the other has started.

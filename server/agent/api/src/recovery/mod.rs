@@ -6,6 +6,7 @@ mod output;
 mod participate;
 mod redaction;
 mod rights;
+pub(crate) mod risks;
 mod rollback;
 mod safeguards;
 mod storage;

@@ -6,7 +6,7 @@ use quorate_agent_definition as definition;
 use quorate_core::{
     access::{Need, Right},
     database::catalog::{Catalog, Edit},
-    types::{ServiceName, service::Service},
+    types::{ServiceName, service::{Fencing, Service}},
 };
 use quorate_proto::v1::control_service_request::Action;
 
@@ -59,7 +59,7 @@ fn right_to_define(service: &Service) -> Right {
     let message = definition::message(service);
     // Fencing switches machines off, and its times apply to the whole node.
     definition::program::unprivileged_user(&message)
-        .filter(|_| !service.is_storage() && !service.safeguards.fence_on_stop_failure)
+        .filter(|_| service.safeguards.fencing == Fencing::None && !service.safeguards.fences_role)
         .and_then(|user| format!("define:{user}").parse().ok())
         .unwrap_or(Right::Root)
 }

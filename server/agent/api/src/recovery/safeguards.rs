@@ -9,15 +9,15 @@ use quorate_core::{
         catalog::{Catalog, Edit},
         fencing::{FenceChange, format_names},
     },
-    recovery::{fence_waits, freeze_warning, storage_warning},
+    recovery::fence_waits,
     types::{
         NodeName, ServiceName,
-        service::{Count, Failover, Fencing, Service},
+        service::{Count, Service},
     },
 };
 use quorate_proto::v1::{self, service::Kind};
 
-use super::{ApiError, MAX_ATTEMPTS, RecoveryRpc};
+use super::{ApiError, MAX_ATTEMPTS, RecoveryRpc, risks};
 
 impl RecoveryRpc {
     /// Returns the voters, and the recent members that are not evicted.
@@ -107,8 +107,8 @@ impl RecoveryRpc {
         result
     }
 
-    /// Returns warnings if an absent node cannot probe a new or changed resource, or may run a service that gets fencing only now. Refuses new
-    /// resources that require fencing.
+    /// Returns warnings if an absent node cannot probe a new or changed resource, or may run a service that gets fencing only now. Refuses such
+    /// resources if they require fencing.
     pub(super) async fn check_absences(&self, database: &Database, after: &Catalog) -> Result<Vec<String>, ApiError> {
         let before = &database.rules.catalog;
         let new = after
@@ -144,72 +144,21 @@ impl RecoveryRpc {
                     "bring them back, evict those that are gone for good, or set probe = false if it runs nowhere";
                 return Err(ApiError::ServiceInvalid(format!("{text}; {advice}")));
             }
+            if after.needs_all_probes(name) {
+                let text = format!("its new resource may already run on absent nodes: {absent}; bring them back");
+                risks::check(after, vec![(name.clone(), (v1::Risk::RunsTwice, text))])?;
+            }
             warnings.push(text);
         }
         Ok(warnings)
     }
 }
 
-/// Returns a warning if the fencing of a service does less than its keys suggest. `fenced` are the tickets that wait for a proof.
-pub(super) fn fencing_warning(catalog: &Catalog, fenced: &BTreeSet<&ServiceName>, service: &Service) -> Option<String> {
-    let (name, devices) = (&service.name, &catalog.fencing.config.devices);
-    if let Some(warning) = freeze_warning(catalog, service) {
-        Some(warning)
-    } else if service.failover == Failover::Manual
-        && !catalog.requires_fencing(service)
-        && let Some(first) = catalog.first_member(service).filter(|first| first.failover == Failover::Auto)
-    {
-        Some(format!(
-            "service {name}: its manual failover does not hold {0} back, which starts elsewhere while {name} may still run; give {0} that key too",
-            first.name
-        ))
-    } else if catalog.ticket_of(service).is_some_and(|ticket| !fenced.contains(ticket))
-        && service.safeguards.fencing == Fencing::None
-        && let message = definition::message(service)
-        && matches!(message.kind, Some(Kind::Ocf(_)))
-        && message.fencing() == v1::Fencing::Unspecified
-    {
-        Some(format!(
-            "service {name}: if its stop fails in a site that is cut off or cannot write to its disks, another site starts it too: set fencing = \"required\", or \"none\" to accept that"
-        ))
-    } else if service.safeguards.fencing == Fencing::None {
-        None
-    } else if catalog.requires_fencing(service) && devices.is_empty() {
-        Some(format!(
-            "service {name}: the cluster has no fence device, so its failover waits for the node or for `quorate fence confirm NODE`"
-        ))
-    } else if service.safeguards.fence_on_stop_failure && devices.values().all(|device| device.is_watchdog) {
-        Some(format!("service {name}: fence_on_stop_failure has no effect without a fence agent"))
-    } else if catalog.requires_fencing(service)
-        && service.ticket.as_ref().is_some_and(|ticket| !fenced.contains(ticket))
-    {
-        Some(format!("service {name}: fencing holds within this site; another site waits only for the ticket"))
-    } else {
-        storage_warning(catalog, service)
-    }
-}
-
-/// Returns a warning if a service leaves its ticket, or follows a member with a ticket and has none itself.
-pub(super) fn ticket_warning(before: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
-    let (name, ticket) = (&service.name, after.ticket_of(service));
-    let earlier = before.services.get(name).and_then(|old| before.ticket_of(old));
-    if let Some(earlier) = earlier.filter(|earlier| Some(*earlier) != ticket && after.is_wanted(name)) {
-        return Some(format!(
-            "service {name}: it may start here while another site still runs it under the ticket {earlier}; stop it in all sites first"
-        ));
-    }
-    let ticket = ticket.filter(|_| service.ticket.is_none())?;
-    Some(format!(
-        "service {name}: its group has a ticket, so give it ticket = \"{ticket}\" too; otherwise its token does not rise across sites, and it may outlast the ticket in a site that is cut off"
-    ))
-}
-
-/// Returns a warning if a service loses its ticket. Its token then lacks the ticket's part (D4).
-pub(super) fn token_warning(before: &Catalog, _: &Catalog, service: &Service) -> Option<String> {
-    let (name, ticket) = (&service.name, before.services.get(&service.name)?.ticket.as_ref()?);
-    service.ticket.is_none().then(|| {
-        format!("service {name}: its fencing tokens fall without the ticket {ticket}; reset the last token wherever you compare them")
-    })
+/// Returns a warning if no device can do what `fence_on_stop_failure` asks for.
+pub(super) fn stop_failure_warning(_: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
+    let has_agent = after.fencing.config.devices.values().any(|device| !device.is_watchdog);
+    (service.safeguards.fence_on_stop_failure && !has_agent)
+        .then(|| format!("service {}: fence_on_stop_failure has no effect without a fence agent", service.name))
 }
 
 /// Returns warnings about services with fencing that newly delay the fencing of their node, beyond a few seconds.
@@ -225,31 +174,17 @@ pub(super) fn fence_wait_warnings(before: &Catalog, after: &Catalog) -> impl Ite
     })
 }
 
-/// Returns a warning about a unit with fencing that has the default time to stop. Such a unit is often a database.
+/// Returns a warning about a unit on storage that has the default time to stop. Such a unit is often a database.
 pub(super) fn stop_timeout_warning(_: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
     let message = definition::message(service);
     let is_daemon = matches!(&message.kind, Some(Kind::Systemd(systemd)) if systemd.unit.ends_with(".service"));
-    (is_daemon && message.stop_timeout.is_none() && after.requires_fencing(service)).then(|| {
+    (is_daemon && message.stop_timeout.is_none() && after.group_chain(service).any(Service::is_storage)).then(|| {
         format!(
             "service {}: a stop kills its unit after {} s, whatever its TimeoutStopSec is: set stop_timeout",
             service.name,
             service.stop_timeout.as_secs()
         )
     })
-}
-
-/// Returns a warning if a service leaves a group with storage, as when its definition is applied without the list of the group.
-pub(super) fn group_warning(before: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
-    let is_left = |member: &&Service| {
-        member.is_storage()
-            && after.services.contains_key(&member.name)
-            && after.group_chain(service).all(|other| other.name != member.name)
-    };
-    let storage = before.group_chain(before.services.get(&service.name)?).find(is_left)?;
-    Some(format!(
-        "service {} leaves the group of {}, and may then run without that storage and its fencing: is the list in [groups] missing?",
-        service.name, storage.name
-    ))
 }
 
 /// Returns a warning if a later member of a group prefers nodes that its first member does not.
@@ -305,20 +240,6 @@ pub(super) fn loss_timeout_warning(_: &Catalog, after: &Catalog, service: &Servi
     })
 }
 
-/// Returns a warning if a service with a role gets more instances, and its `min_ready` does not grow by as many.
-pub(super) fn growth_warning(before: &Catalog, _: &Catalog, service: &Service) -> Option<String> {
-    let size = |service: &Service| match (service.placement.count, service.role()?.as_role()?) {
-        (Count::Exactly(count), (_, rules)) => Some((count, rules.min_ready)),
-        _ => None,
-    };
-    let ((old_count, old_min), (count, min_ready)) = size(before.services.get(&service.name)?).zip(size(service))?;
-    let needed = old_min + count.saturating_sub(old_count);
-    (count > old_count && min_ready < needed).then(|| {
-        let name = &service.name;
-        format!("service {name}: with more instances, a failover can promote one that lacks writes, unless promoted.min_ready is {needed}")
-    })
-}
-
 /// Returns a warning if a new service with a role takes over the records of a removed one.
 pub(super) fn inheritance_warning(before: &Catalog, _: &Catalog, service: &Service) -> Option<String> {
     let name = &service.name;
@@ -327,19 +248,6 @@ pub(super) fn inheritance_warning(before: &Catalog, _: &Catalog, service: &Servi
     (!nodes.is_empty()).then(|| format!(
         "service {name}: it continues with the data that a removed service of this name had on {nodes}; on other nodes, its first promotion needs `quorate service switchover {name} --force`"
     ))
-}
-
-/// Returns a warning if a failure beside a role can switch its node off. The demotion waits for the stop (P3), so no
-/// replica catches up.
-pub(super) fn undemoted_primary_warning(_: &Catalog, after: &Catalog, service: &Service) -> Option<String> {
-    let role = after.group_chain(service).find(|member| member.name.is_role())?;
-    let (name, is_fenced) = (&service.name, after.group_chain(service).any(|of| of.safeguards.fence_on_stop_failure));
-    (is_fenced && role.name != *name).then(|| {
-        format!(
-            "service {name}: if it fails and cannot stop, fence_on_stop_failure switches the primary of {} off without a demotion; asynchronous replicas then lack its last writes",
-            role.name.without_role()
-        )
-    })
 }
 
 /// Returns a warning if a single instance, such as an address, is placed with any replica and not with the promoted one.

@@ -19,22 +19,22 @@ use quorate_proto::{
         StorageRequest, StorageUse, recovery_answer::Kind as RecoveryResponse,
         recovery_request::Kind as RecoveryRequest,
     },
-    v1::service::Kind,
+    v1::{Risk, service::Kind},
 };
 use tokio::task::spawn_blocking;
 
-use super::{ApiError, RecoveryRpc};
+use super::{ApiError, RecoveryRpc, risks::Hazards};
 
 /// Longest wait for the storage of a member.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(5);
 const CHECK_FAILED: ApiError = ApiError::Internal("the check of shared storage failed");
 
 impl RecoveryRpc {
-    /// Returns warnings about changed services whose storage two nodes may use by design: through two groups, or two instances.
+    /// Returns the hazards of changed services whose storage two nodes may use by design: through two groups, or two instances.
     ///
     /// # Errors
     /// [`ApiError::ServiceInvalid`] if two groups or instances that require fencing share storage.
-    pub(super) async fn check_storage(&self, catalog: &Catalog, edits: &[Edit]) -> Result<Vec<String>, ApiError> {
+    pub(super) async fn check_storage(&self, catalog: &Catalog, edits: &[Edit]) -> Result<Hazards, ApiError> {
         let changed: BTreeSet<_> = edits
             .iter()
             .filter_map(|edit| {
@@ -46,19 +46,20 @@ impl RecoveryRpc {
             })
             .collect();
         let users: Vec<_> = catalog.services.values().filter(|service| !service.resource.storage.is_empty()).collect();
-        let (mut uses, mut warnings) = (Vec::new(), Vec::new());
-        if users.iter().any(|service| is_changed(catalog, &changed, service)) {
+        let (mut uses, mut hazards) = (Vec::new(), Vec::new());
+        if let Some(user) = users.iter().find(|service| is_changed(catalog, &changed, service)) {
             let silent;
             (uses, silent) =
                 self.storage_on_members(users.iter().map(|service| service.body.to_vec()).collect()).await?;
             if !silent.is_empty() && users.iter().any(|service| catalog.requires_fencing(service)) {
-                warnings.push(format!("{silent} did not say whether two services name one disk there"));
+                let text = format!("{silent} did not say whether two services name one disk there: try again");
+                hazards.push((user.name.clone(), (Risk::RunsTwice, text)));
             }
         }
         let catalog = catalog.clone();
         let check = move || check_shared_storage(&catalog, uses, |service| is_changed(&catalog, &changed, service));
-        warnings.extend(spawn_blocking(check).await.map_err(|_| CHECK_FAILED)??);
-        Ok(warnings)
+        hazards.extend(spawn_blocking(check).await.map_err(|_| CHECK_FAILED)??);
+        Ok(hazards)
     }
 
     /// Returns the storage that the definitions use on all members, and the members that did not answer. A witness may
@@ -97,12 +98,12 @@ fn is_unit(storage: &str) -> bool {
     storage.ends_with(".mount")
 }
 
-/// Returns the warnings for these uses of storage.
+/// Returns the hazards of these uses of storage.
 fn check_shared_storage(
     catalog: &Catalog,
     uses: Vec<StorageUse>,
     is_changed: impl Fn(&Service) -> bool + Copy,
-) -> Result<Vec<String>, ApiError> {
+) -> Result<Hazards, ApiError> {
     let mut all: BTreeMap<String, Vec<(&Service, Storage)>> = BTreeMap::new();
     for StorageUse { service, storage: name, is_part } in uses {
         let service = catalog.services.get(service.as_str());
@@ -113,7 +114,7 @@ fn check_shared_storage(
             || catalog.is_same_or_later_member(&user.name, &other.name)
             || catalog.is_same_or_later_member(&other.name, &user.name)
     };
-    let mut warnings = BTreeMap::new();
+    let mut hazards = BTreeMap::new();
     for (storage, users) in &all {
         for (service, own_storage) in users.iter().filter(|(service, _)| is_changed(service)) {
             let name = &service.name;
@@ -130,26 +131,27 @@ fn check_shared_storage(
                     let advice = "put them in one group, or set fencing = \"none\" if that is safe";
                     return Err(ApiError::ServiceInvalid(format!("{text}: {advice}")));
                 }
-                warnings.insert(name, text);
+                hazards.insert(name, format!("{} uses {storage} too, and may run on another node: put them in one group", other.name));
             } else if service.has_rolling_changes() {
-                let text = format!("service {name}: several nodes use {storage} at once, so each needs its own");
+                let text = format!("several nodes use {storage} at once, so each needs its own: set fencing = \"none\" if each has");
                 if catalog.requires_fencing(service) && !is_unit(&own_storage.name) {
-                    return Err(ApiError::ServiceInvalid(format!("{text}: set fencing = \"none\" if each has")));
+                    return Err(ApiError::ServiceInvalid(format!("service {name}: {text}")));
                 }
-                warnings.entry(name).or_insert(text);
+                hazards.entry(name).or_insert(text);
             }
         }
     }
     let changed = || catalog.services.values().filter(|user| is_changed(user));
     let secrets = changed().filter(|user| definition::has_secret_storage(user)).map(|user| {
-        format!("service {}: a secret names its storage, so nothing checks whether another service uses it", user.name)
+        (&user.name, "a secret names its storage, so nothing checks whether another service uses it: use a parameter".into())
     });
-    let units = changed().filter_map(|user| unit_warning(catalog, user));
-    Ok(warnings.into_values().chain(secrets).chain(units).chain(check_mount_points(catalog, is_changed)?).collect())
+    let units = changed().filter_map(|user| Some((&user.name, stray_mount(catalog, user)?)));
+    let twice = hazards.into_iter().chain(secrets).chain(units).map(|(name, text)| (name.clone(), (Risk::RunsTwice, text)));
+    Ok(twice.chain(check_mount_points(catalog, is_changed)?).collect())
 }
 
-/// Returns a warning about a unit that requires a mount, and may run on another node. systemd may mount the disk there as well.
-fn unit_warning(catalog: &Catalog, service: &Service) -> Option<String> {
+/// Returns the hazard of a unit that requires a mount, and may run on another node. systemd may mount the disk there as well.
+fn stray_mount(catalog: &Catalog, service: &Service) -> Option<String> {
     let mount = service.requires.iter().filter_map(|name| catalog.services.get(name)).find(|dependency| {
         dependency.is_single()
             && dependency.is_storage()
@@ -157,19 +159,16 @@ fn unit_warning(catalog: &Catalog, service: &Service) -> Option<String> {
             && definition::mount_point(dependency).is_some()
     })?;
     matches!(definition::message(service).kind, Some(Kind::Systemd(_))).then(|| {
-        format!(
-            "service {}: its unit may run without {}, and pull that mount in: set placement.with",
-            service.name, mount.name
-        )
+        format!("its unit may run without {}, and pull that mount in: set placement.with", mount.name)
     })
 }
 
-/// Returns warnings about changed services whose mount may meet another one on the same or an enclosing folder.
+/// Returns the hazards of changed services whose mount may meet another one on the same or an enclosing folder.
 ///
 /// # Errors
 /// [`ApiError::ServiceInvalid`] for the same folder with fencing. The second resource agent would mistake the first
 /// mount for its own.
-fn check_mount_points(catalog: &Catalog, is_changed: impl Fn(&Service) -> bool) -> Result<Vec<String>, ApiError> {
+fn check_mount_points(catalog: &Catalog, is_changed: impl Fn(&Service) -> bool) -> Result<Hazards, ApiError> {
     let mut mounts: BTreeMap<_, Vec<&Service>> = BTreeMap::new();
     for (path, service) in catalog.services.values().filter_map(|owner| Some((definition::mount_point(owner)?, owner)))
     {
@@ -179,7 +178,7 @@ fn check_mount_points(catalog: &Catalog, is_changed: impl Fn(&Service) -> bool) 
         let mut rivals = catalog.group_chain(owner).flat_map(|member| &member.placement.apart);
         rivals.any(|rival| catalog.is_same_or_later_member(&other.name, rival))
     };
-    let mut warnings = Vec::new();
+    let mut hazards = Vec::new();
     for (path, owner) in mounts.iter().flat_map(|(path, all)| all.iter().map(move |owner| (path, *owner))) {
         let may_meet = |other: &&&Service| {
             other.name != owner.name
@@ -193,18 +192,15 @@ fn check_mount_points(catalog: &Catalog, is_changed: impl Fn(&Service) -> bool) 
         let outer = path.ancestors().skip(1).filter_map(|folder| mounts.get(folder)).flatten();
         let (name, folder) = (&owner.name, path.display());
         if let Some(other) = mounts[path].iter().find(may_meet) {
-            let text =
-                format!("service {name} has the mount point {folder}, as {} does: set placement.apart", other.name);
+            let text = format!("has the mount point {folder}, as {} does: set placement.apart", other.name);
             if catalog.requires_fencing(owner) {
-                return Err(ApiError::ServiceInvalid(text));
+                return Err(ApiError::ServiceInvalid(format!("service {name} {text}")));
             }
-            warnings.push(text);
+            hazards.push((name.clone(), (Risk::MissingStorage, format!("it {text}"))));
         } else if let Some(other) = outer.filter(may_meet).find(|other| !depends_on(other)) {
-            warnings.push(format!(
-                "service {name}: the stop of {} also unmounts {folder}: put the two in one group",
-                other.name
-            ));
+            let text = format!("the stop of {} also unmounts {folder}: put the two in one group", other.name);
+            hazards.push((name.clone(), (Risk::MissingStorage, text)));
         }
     }
-    Ok(warnings)
+    Ok(hazards)
 }

@@ -26,7 +26,7 @@ use super::shared::{
     error::ApiError,
     leader::{COORDINATION_TIMEOUT, next_result, session_parameters},
     page::{self, PageTokens},
-    request::{SessionProof, client_of, label, parse_duration, request_id, session_id, session_token},
+    request::{is_latest, SessionProof, client_of, label, parse_duration, request_id, session_id, session_token},
 };
 
 /// Default TTL of a session.
@@ -145,7 +145,8 @@ impl SessionService for Handlers {
 
     async fn get_session(&self, request: Request<GetSessionRequest>) -> RpcResult<GetSessionResponse> {
         let caller = Caller::of(&request)?;
-        let id = session_id("session_id", &request.into_inner().session_id)?;
+        let request = request.into_inner();
+        let id = session_id("session_id", &request.session_id)?;
         let filter = caller.permit.path_filter();
         let reader_filter = filter.clone();
         let read = move |access: NodeReader<'_>| {
@@ -154,7 +155,7 @@ impl SessionService for Handlers {
                 .map(|known| session(known, access, &reader_filter))
                 .ok_or_else(|| missing_session_error(access.state(), id))
         };
-        let (read, revision) = caller.read_state(false, read).await?;
+        let (read, revision) = caller.read_state(is_latest(request.consistency), read).await?;
         Ok(Response::new(GetSessionResponse {
             header: mark_filtered(caller.header_at_revision(revision), &filter, ""),
             session: Some(read?),
@@ -163,7 +164,7 @@ impl SessionService for Handlers {
 
     async fn list_sessions(&self, request: Request<ListSessionsRequest>) -> RpcResult<ListSessionsResponse> {
         let caller = Caller::of(&request)?;
-        let ListSessionsRequest { page_size, page_token, .. } = request.into_inner();
+        let ListSessionsRequest { page_size, page_token, consistency, .. } = request.into_inner();
         let (size, listing) = (page::size(page_size, DEFAULT_PAGE_SIZE)?, PageTokens::of("sessions", ""));
         let after = listing.read_text(&page_token)?;
         let after =
@@ -175,7 +176,7 @@ impl SessionService for Handlers {
             let rest = all.filter(|known| after.is_none_or(|after| known.id > after));
             rest.take(size + 1).map(|known| session(known, access, &reader_filter)).collect::<Vec<_>>()
         };
-        let (mut sessions, revision) = caller.read_state(false, page).await?;
+        let (mut sessions, revision) = caller.read_state(is_latest(consistency), page).await?;
         let next_page_token =
             page::truncate(&mut sessions, size).map(|last| listing.after_text(&last.session_id)).unwrap_or_default();
         Ok(Response::new(ListSessionsResponse {

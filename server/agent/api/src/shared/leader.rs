@@ -9,6 +9,7 @@ use quorate_core::{
     coordination::{Reply, WaitUntil},
     request::Certainty,
     types::{Epoch, Path, Revision, Secret, Token},
+    values::RETRY_WINDOW,
     wire::{Act, Denial, Done, Opening, Request},
 };
 use quorate_proto::v1::ResponseHeader;
@@ -20,7 +21,7 @@ use super::{
     context::{Caller, Context},
     deadline::with_deadline,
     error::ApiError,
-    request::SessionProof,
+    request::{SessionProof, parse_duration},
 };
 
 /// Timeout of a call that does not wait for other clients. It covers a change of the leader.
@@ -56,6 +57,29 @@ impl Caller {
             // A client with a shorter deadline asks another agent, which may know more.
             None => timeout_at(deadline, response).await.unwrap_or(Err(ApiError::OutcomeUnknown)),
         }
+    }
+
+    /// Makes a change under a session, as [`Self::coordinate`] does. `age` is that of a retry: a late one never runs anew (C6).
+    ///
+    /// # Errors
+    /// Those of [`Self::coordinate`]; [`ApiError::RequestForgotten`].
+    pub async fn change_once(
+        &self,
+        proof @ (session, secret): SessionProof,
+        (id, age): (Option<Arc<str>>, Option<prost_types::Duration>),
+        act: Act,
+    ) -> Result<CoordinationResult, ApiError> {
+        if parse_duration("request_age", age.unwrap_or_default())? >= RETRY_WINDOW {
+            let id = id.clone();
+            let is_forgotten = move |access: NodeReader<'_>| {
+                let session = access.state().and_then(|state| state.check_session(session, secret).ok());
+                session.is_some_and(|session| id.is_none_or(|id| !session.has_response(id)))
+            };
+            if Box::pin(self.read_state(true, is_forgotten)).await?.0 {
+                return Err(ApiError::RequestForgotten);
+            }
+        }
+        self.coordinate(Some(proof), id, act).await
     }
 
     /// Makes a request that may queue behind other clients, for as long as the caller waits and the rules allow it.
@@ -100,6 +124,9 @@ impl Caller {
                 (Ok(Done::Released), at) if matches!(request.act, Act::Acquire(_)) => {
                     self.recheck_after_dequeue().await?;
                     return Ok((Done::Released, at));
+                }
+                (Err(Denial::Forgotten), _) if !matches!(request.act, Act::Enter { .. } | Act::Leave { .. }) => {
+                    return Err(ApiError::RequestForgotten);
                 }
                 (outcome, at) => return Ok((outcome.map_err(ApiError::Denied)?, at)),
             }
@@ -153,7 +180,8 @@ impl Caller {
     ) -> Result<(T, AtRevision), ApiError> {
         let filter = self.permit.path_filter();
         if latest {
-            self.coordinate(None, None, Act::Sync).await?;
+            let synced = with_deadline(COORDINATION_TIMEOUT, self.send_and_retry(request(None, None, Act::Sync), WaitUntil::Answer));
+            synced.await.ok_or(ApiError::NotServed)??;
         }
         // An agent that has just started gets its copy before long.
         self.await_committed(|committed| committed.origin != Epoch::default()).await?;

@@ -142,10 +142,10 @@ pub fn parse_duration(field: &'static str, duration: prost_types::Duration) -> R
     Duration::try_from(duration).map_err(|_| ApiError::bad_request(field, "must not be negative"))
 }
 
-/// Whether a request asks for the latest state.
+/// Whether a read must have all confirmed changes. It must, unless the caller asks for less (C7).
 #[must_use]
 pub fn is_latest(consistency: i32) -> bool {
-    consistency == Consistency::Latest as i32
+    consistency != Consistency::Local as i32
 }
 
 /// Reads the name of a node.

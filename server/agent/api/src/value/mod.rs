@@ -50,9 +50,9 @@ impl Caller {
         Ok(response)
     }
 
-    /// Returns whether a read needs the leader. A node that has not joined sends an explicit local read to another agent.
+    /// Returns whether a read needs the leader. A node that has not joined sends a local read to another agent.
     async fn needs_leader(&self, consistency: i32) -> Result<bool, ApiError> {
-        if consistency == i32::from(v1::Consistency::Local) && self.expects_cluster().await? {
+        if !is_latest(consistency) && self.expects_cluster().await? {
             self.check_joined()?;
         }
         Ok(is_latest(consistency))

@@ -3,23 +3,36 @@
 use hyper::StatusCode;
 use prost::Message;
 use prost_reflect::{DeserializeOptions, DynamicMessage, MessageDescriptor, SerializeOptions};
-use serde_json::json;
+use serde_json::{Value, json};
 use tonic::{
     Code, Status,
     codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder},
 };
 
-/// Parses one message. As in etcd, an empty text is an empty message, and unknown fields are ignored.
+/// Parses one message. As in etcd, an empty text is an empty message, unknown fields are ignored, and base64 may have
+/// line breaks.
 pub fn parse(text: &[u8], kind: MessageDescriptor) -> Result<DynamicMessage, Status> {
     if text.trim_ascii().is_empty() {
         return Ok(DynamicMessage::new(kind));
     }
-    let (mut json, options) =
-        (serde_json::Deserializer::from_slice(text), DeserializeOptions::new().deny_unknown_fields(false));
-    let message = DynamicMessage::deserialize_with_options(kind, &mut json, &options);
-    message.and_then(|message| json.end().map(|()| message)).map_err(|error| {
+    let options = DeserializeOptions::new().deny_unknown_fields(false);
+    let message = serde_json::from_slice(text).and_then(|mut json| {
+        remove_line_breaks(&mut json);
+        DynamicMessage::deserialize_with_options(kind, json, &options)
+    });
+    message.map_err(|error| {
         Status::invalid_argument(format!("the request is invalid; keys and values must be in base64: {error}"))
     })
+}
+
+/// Removes the line breaks from all strings. The served requests have no text, only base64, numbers and names of enums.
+fn remove_line_breaks(json: &mut Value) {
+    match json {
+        Value::String(text) => text.retain(|letter| !matches!(letter, '\r' | '\n')),
+        Value::Array(items) => items.iter_mut().for_each(remove_line_breaks),
+        Value::Object(fields) => fields.values_mut().for_each(remove_line_breaks),
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
+    }
 }
 
 /// Returns a message with the names of the schema, as etcd does.

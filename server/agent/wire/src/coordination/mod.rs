@@ -82,6 +82,7 @@ pub(super) fn message(from: pb::CoordinationTalk) -> Result<CoordinationMessage,
             number: from.number,
             last: from.last,
             records: list("piece.records", from.records, record)?.into(),
+            request_ids: from.request_ids.into(),
             committed: Revision(from.sure_revision),
         }),
         Kind::Ask(from) => {
@@ -156,6 +157,7 @@ fn piece_to_pb(piece: &SnapshotChunk) -> pb::Piece {
         number: piece.number,
         last: piece.last,
         records: piece.records.iter().map(record_to_pb).collect(),
+        request_ids: piece.request_ids.to_vec(),
         sure_revision: piece.committed.0,
     }
 }

@@ -90,6 +90,8 @@ pub struct Applied {
     pub changes: Vec<StateChange>,
     /// The timers that this entry starts, each with its duration.
     pub clocks: Vec<Clock>,
+    /// The digest of an earlier request whose response its session has dropped for that of this entry.
+    pub dropped_request: Option<u64>,
 }
 
 /// One entry while it is applied, with its results.
@@ -103,6 +105,7 @@ struct Step<'a> {
     inactive_for: Duration,
     changes: Vec<StateChange>,
     clocks: Vec<Clock>,
+    dropped_request: Option<u64>,
 }
 
 impl State {
@@ -216,6 +219,25 @@ impl State {
         }
     }
 
+    /// Returns the digest of a request with an id, if the request would run as a new one: its session does not have its
+    /// response, and it does not merely continue a wait.
+    #[must_use]
+    pub fn digest_if_new(&self, request: &Request) -> Option<u64> {
+        let ((id, secret), key) = (request.session?, RequestKey::from(request.id.clone()?));
+        let session = self.check_session(id, secret).ok()?;
+        let barrier = |path| self.barriers.get(path);
+        let continues = match &request.act {
+            Act::Acquire(claim) => session.names.contains(&claim.path),
+            Act::Enter { generation: Some(_), .. } => true,
+            Act::Enter { path, .. } => {
+                barrier(path).is_some_and(|at| at.arrived.contains_key(&id) || at.early.contains_key(&id))
+            }
+            Act::Leave { path } => barrier(path).is_some_and(|at| at.leaving.contains(&id)),
+            _ => false,
+        };
+        (!continues && session.find_completed(&key).is_none()).then(|| key.digest_in(secret))
+    }
+
     /// Returns the denial that explains why a session does not exist.
     fn missing_session(&self, id: SessionId) -> Denial {
         match id {
@@ -229,15 +251,15 @@ impl State {
     pub fn apply(&mut self, entry: &Entry, limits: Option<&Limits>) -> Applied {
         let previous = self.revision;
         let (revision, epoch) = (entry.revision, entry.epoch);
-        let (changes, clocks, inactive_for) = (Vec::new(), Vec::new(), Duration::ZERO);
+        let (changes, clocks, inactive_for, dropped_request) = <_>::default();
         let permission =
             if let EntryKind::Request { request, .. } = &entry.kind { request.permission.as_ref() } else { None };
-        let mut step = Step { state: self, revision, epoch, limits, permission, inactive_for, changes, clocks };
+        let mut step = Step { state: self, revision, epoch, limits, permission, inactive_for, changes, clocks, dropped_request };
         let outcome = step.run(&entry.kind);
-        let Step { changes, clocks, .. } = step;
+        let Step { changes, clocks, dropped_request, .. } = step;
         // Without `limits` the entry comes from the log, so the primary has accepted it.
         self.revision = if outcome.is_ok() || limits.is_none() { revision } else { previous };
-        Applied { outcome, changes, clocks }
+        Applied { outcome, changes, clocks, dropped_request }
     }
 }
 
@@ -299,7 +321,7 @@ impl Step<'_> {
         }
         let done = self.act(id, &request.act)?;
         if let (Some(key), Some(session)) = (key, self.state.sessions.get_mut(&id)) {
-            session.remember(key, &request.act, done.clone());
+            self.dropped_request = session.remember(key, &request.act, done.clone());
         }
         Ok(done)
     }

@@ -10,7 +10,7 @@ use alloc::{
     sync::Arc,
 };
 
-/// Number of completed requests that a session remembers by id.
+/// Number of completed requests whose responses a session remembers.
 const MAX_REMEMBERED: usize = 64;
 
 impl Session {
@@ -54,11 +54,17 @@ impl Session {
         self.done.iter().rev().find(|known| known.id == *id)
     }
 
-    pub(super) fn remember(&mut self, id: RequestKey, act: &Act, done: Done) {
-        if self.done.len() == MAX_REMEMBERED {
-            self.done.pop_front();
-        }
+    /// Returns whether the session has the response to the request with this id.
+    #[must_use]
+    pub fn has_response(&self, id: Arc<str>) -> bool {
+        self.find_completed(&id.into()).is_some()
+    }
+
+    /// Records a response. Returns the digest of the request whose response has made room.
+    pub(super) fn remember(&mut self, id: RequestKey, act: &Act, done: Done) -> Option<u64> {
+        let oldest = (self.done.len() == MAX_REMEMBERED).then(|| self.done.pop_front()).flatten();
         self.done.push_back(CompletedRequest { id, action: action_key(act), done });
+        oldest.map(|oldest| oldest.id.digest_in(self.secret))
     }
 }
 

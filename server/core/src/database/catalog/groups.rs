@@ -64,24 +64,18 @@ impl Catalog {
         self.group_chain(service).find_map(|member| member.ticket.as_ref())
     }
 
-    /// Returns the tickets of groups with `fencing = "required"`. A timeout does not move them away from a lost site.
+    /// Returns the tickets of the services that require fencing. A timeout does not move them away from a lost site.
     #[must_use]
     pub fn fenced_tickets(&self) -> BTreeSet<&ServiceName> {
-        let required = self.services.values().filter(|service| service.safeguards.fencing == Fencing::Required);
-        let groups: BTreeSet<_> = required.map(|service| &self.first_member(service).unwrap_or(service).name).collect();
-        let members = self
-            .services
-            .values()
-            .filter(|service| groups.contains(&self.first_member(service).unwrap_or(service).name));
-        members.filter_map(|service| self.ticket_of(service)).collect()
+        let fenced = self.services.values().filter(|service| self.requires_fencing(service));
+        fenced.filter_map(|service| self.ticket_of(service)).collect()
     }
 
-    fn has_own_fencing(&self, service: &Service) -> bool {
-        match service.safeguards.fencing {
-            Fencing::None => false,
-            Fencing::IfConfigured => !self.fencing.config.devices.is_empty(),
-            Fencing::Required => true,
-        }
+    /// Returns whether a service needs proof for its own sake, and not only for that of its group.
+    #[must_use]
+    pub fn has_own_fencing(&self, service: &Service) -> bool {
+        let replicas = service.as_role().and_then(|(replicas, _)| self.services.get(replicas));
+        service.safeguards.fencing != Fencing::None || replicas.is_some_and(|of| of.safeguards.fences_role)
     }
 
     /// Returns the earlier members of a service's group that are storage. The service runs only while they do.

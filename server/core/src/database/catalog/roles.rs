@@ -100,6 +100,17 @@ mod tests {
     }
 
     #[test]
+    fn f9_role_with_fencing_holds_its_group_and_ticket_but_not_its_replicas() {
+        let mut database = database(|role| role.ticket = Some(name("shop")));
+        (database.placement.count, database.safeguards.fences_role) = (crate::types::service::Count::Exactly(3), true);
+        let mut address = service("vip", &[]);
+        address.placement.with = Some(name("db").role());
+        let catalog = catalog(vec![database, address]);
+        assert_eq!(["db", "db:promoted", "vip"].map(|name| catalog.requires_fencing(&catalog.services[name])), [false, true, true]);
+        assert_eq!(catalog.fenced_tickets(), [&name("shop")].into());
+    }
+
+    #[test]
     fn p5_role_keeps_its_version_unless_it_must_restart() {
         let mut catalog = catalog(vec![database(|_| ())]);
         let mut version_after = |change: fn(&mut Service)| {

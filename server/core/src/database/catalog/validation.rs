@@ -225,7 +225,7 @@ fn definition_errors(service: &Service, max_loss: Duration) -> Vec<String> {
         "failover = \"manual\" always waits for an operator: leave out fencing",
     );
     reject_if(
-        safeguards.fence_on_stop_failure && !is_fenced,
+        safeguards.fence_on_stop_failure && safeguards.fencing == Fencing::None,
         "fence_on_stop_failure needs fencing = \"required\" in the same service; later members of a group inherit both",
     );
     let own = &service.name;

@@ -11,15 +11,11 @@ use alloc::{
 
 use super::Primary;
 use crate::{
-    database::{
-        catalog::Catalog,
-        fencing::{Duty, DutyKind, Proof, ProofRecord, format_names},
-    },
+    database::fencing::{Duty, DutyKind, Proof, ProofRecord, format_names},
     recovery::fencer::DeviceCheck,
     types::{
         DeviceName, Duration, NodeName, ServiceName, Slot,
         fencing::Level,
-        service::{Fencing, Service, WithoutQuorum},
     },
     wire::{FenceResult, Watchdog},
 };
@@ -62,29 +58,6 @@ pub enum FenceStage {
     Pending,
     /// Only the node, a repaired device or an operator can give the proof.
     Blocked,
-}
-
-/// Returns a warning if a service is storage, and nobody has decided about its fencing.
-#[must_use]
-pub fn storage_warning(catalog: &Catalog, service: &Service) -> Option<String> {
-    (service.safeguards.fencing == Fencing::IfConfigured && !catalog.requires_fencing(service)).then(|| {
-        format!(
-            "service {} is storage without fencing, so two nodes may use it at once after a failure: set fencing = \"required\", or \"none\" to accept that",
-            service.name
-        )
-    })
-}
-
-/// Returns a warning if a loss of quorum makes a watchdog reset the node of a service.
-#[must_use]
-pub fn freeze_warning(catalog: &Catalog, service: &Service) -> Option<String> {
-    let has_watchdog = catalog.fencing.config.devices.values().any(|device| device.is_watchdog);
-    (has_watchdog && service.without_quorum == WithoutQuorum::Freeze && catalog.requires_fencing(service)).then(|| {
-        format!(
-            "service {}: a frozen instance has not ended, so each loss of quorum makes the watchdog reset its node; set without_quorum = \"stop\"",
-            service.name
-        )
-    })
 }
 
 fn blocked(reason: &str) -> (FenceStage, String) {

@@ -17,6 +17,7 @@ use crate::{
         fencing::{Duty, DutyKind},
     },
     recovery::{
+        failover_wait::awaits_last_primary,
         placement::{Obstacle, PlacementFacts, TargetPlacement, of_service, place},
         status::{ForecastScenario, PlannedChange},
     },
@@ -42,6 +43,7 @@ pub fn failover_times(catalog: &Catalog) -> BTreeMap<ServiceName, Duration> {
         if service.failover == Failover::Manual
             || catalog.requires_fencing(service)
             || needs_all_replicas(catalog, service)
+            || awaits_last_primary(service)
             || service.dependencies().any(|dependency| unbounded.contains(dependency))
         {
             unbounded.insert(&service.name);

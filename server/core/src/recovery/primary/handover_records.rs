@@ -1,7 +1,7 @@
 //! Records of the replica with the last write. A drain, a move or a new placement may keep it from starting again, so a
 //! stop, a crash or a loss of quorum would leave only the lagging ones. An attribute therefore names its node until
 //! another replica is promoted. If that replica ends, changes are *suspended*: it starts there again, and the others
-//! wait for it unless it has failed (P4).
+//! wait for it (P4). Only a role that declares its replication fails over, and only after a failure (P7).
 
 use alloc::{
     collections::BTreeSet,
@@ -19,7 +19,7 @@ use crate::{
         catalog::Catalog,
     },
     recovery::placement::{PlacementFacts, of_service},
-    types::{Instant, NodeName, Reach, ServiceName, Slot},
+    types::{Instant, NodeName, Reach, ServiceName, Slot, service::Replication},
     wire::UnitState,
 };
 
@@ -37,10 +37,8 @@ pub(super) enum HandoverKind {
     Unplanned,
     /// A successor is to catch up. Until then the replica starts again by itself.
     CatchUp,
-    /// It stops without a successor, as in a stop of its service.
+    /// It stops whether or not a successor catches up: with its service, its agent or the cluster, or in the last drain.
     Stop,
-    /// Its node is drained last. An operator may then switch the node off, so its absence is no failure.
-    Drain,
 }
 
 impl HandoverRecord {
@@ -50,7 +48,6 @@ impl HandoverRecord {
         let (node, kind) = match text.split_once(' ') {
             None => (text, HandoverKind::Unplanned),
             Some((node, "handover")) => (node, HandoverKind::CatchUp),
-            Some((node, "drain")) => (node, HandoverKind::Drain),
             Some((node, _)) => (node, HandoverKind::Stop),
         };
         Some(Self { node: NodeName::new(node).ok()?, kind })
@@ -61,7 +58,6 @@ impl HandoverRecord {
             HandoverKind::Unplanned => self.node.to_string(),
             HandoverKind::CatchUp => format!("{} handover", self.node),
             HandoverKind::Stop => format!("{} stop", self.node),
-            HandoverKind::Drain => format!("{} drain", self.node),
         }
     }
 }
@@ -70,21 +66,21 @@ impl Primary {
     /// Returns the record that follows from the reports.
     fn current_handover(&self, role: &ServiceName) -> Option<HandoverRecord> {
         let (replicas, _) = self.single_role_with_score(role)?;
+        let record = self.reported_handover(role, replicas)?;
+        let departs = self.members.get(&record.node).is_some_and(|member| member.host.leaving || self.shuts_down);
+        let stops = departs && !self.catalog.is_maintained(replicas, &record.node);
+        Some(if stops { HandoverRecord { kind: HandoverKind::Stop, ..record } } else { record })
+    }
+
+    fn reported_handover(&self, role: &ServiceName, replicas: &ServiceName) -> Option<HandoverRecord> {
         if self.forced_targets(role).next().is_some() {
             return None;
         }
-        let (mut known, due) = (self.known_handover(role), self.due_holders(role, replicas));
-        // Once the node is back from its drain, its absence is a failure again.
-        if let Some(HandoverRecord { node, kind: kind @ HandoverKind::Drain }) = &mut known
-            && self.members.contains_key(node)
-            && !self.catalog.drained.contains_key(node)
-        {
-            *kind = HandoverKind::Stop;
-        }
+        let (known, due) = (self.known_handover(role), self.due_holders(role, replicas));
         let plan =
             |node: &NodeName| HandoverRecord { node: node.clone(), kind: self.planned_kind(role, replicas, node) };
         if let Some(holder) = self.ready_node(role) {
-            // A crash, a shutdown or a departure keeps the kind of a change that waits.
+            // A crash keeps the kind of a change that waits.
             let is_ending = !self.active_nodes(replicas).contains(holder) || self.must_evacuate(&self.members[holder]);
             return match known {
                 _ if due.contains(&holder) => Some(plan(holder)),
@@ -135,8 +131,6 @@ impl Primary {
     fn planned_kind(&self, role: &ServiceName, replicas: &ServiceName, node: &NodeName) -> HandoverKind {
         if self.has_successor(replicas, node) || self.retained_node(role).is_some() {
             HandoverKind::CatchUp
-        } else if self.catalog.drained.contains_key(node) {
-            HandoverKind::Drain
         } else {
             HandoverKind::Stop
         }
@@ -154,15 +148,13 @@ impl Primary {
         ready.any(|node| self.replica(replicas, node).is_some_and(|state| state.has_seen_holder)).then_some(record.node)
     }
 
-    /// Returns the record, unless its replica is known to have failed. A failover must not wait then.
+    /// Returns the record while the other replicas may have to wait. With synchronous replication, a failure ends that.
     fn binding_record(&self, role: &ServiceName) -> Option<HandoverRecord> {
+        let (replicas, rules) = self.single_role_with_score(role)?;
+        let has_failed = || self.roles.last_holders.contains_key(role) || self.failed_holder(replicas).is_some();
         let is_binding = |record: &HandoverRecord| {
             record.kind != HandoverKind::Unplanned
-                || !self.roles.last_holders.contains_key(role)
-                    && self.ready_node(role).is_none()
-                    && self
-                        .single_role_with_score(role)
-                        .is_some_and(|(replicas, _)| self.failed_holder(replicas).is_none())
+                || self.ready_node(role).is_none() && !(rules.replication == Replication::Synchronous && has_failed())
         };
         self.known_handover(role).filter(is_binding)
     }
@@ -239,35 +231,38 @@ impl Primary {
         }
     }
 
-    /// Returns the node for which the other replicas must wait: its replica is on its way back, or an operator keeps
-    /// it from starting. Nobody waits for a replica that keeps failing, or for a lost node that was meant to run it.
+    /// Returns the node for which the other replicas must wait, because its data cannot be compared with theirs (P7).
     pub(super) fn awaited_node(&self, role: &ServiceName, replicas: &ServiceName) -> Option<NodeName> {
-        let HandoverRecord { node, kind } = self.binding_record(role)?;
-        let is_excluded = kind != HandoverKind::CatchUp && self.is_excluded(replicas, &node);
-        let is_planned = kind != HandoverKind::Unplanned;
+        let (HandoverRecord { node, kind }, (_, rules)) = (self.binding_record(role)?, self.single_role_with_score(role)?);
+        let may_fail_over = kind != HandoverKind::Stop && rules.replication != Replication::Unknown;
+        let is_safe = kind == HandoverKind::Unplanned && rules.replication == Replication::Synchronous;
+        let must_wait = match self.active_nodes(replicas).contains(&node) {
+            true if may_fail_over => !is_safe && self.score(replicas, rules, &node).is_none(),
+            true => self.score(replicas, rules, &node) < Some(0),
+            false if may_fail_over => self.may_return(replicas, &node, kind, is_safe),
+            false => true,
+        };
+        must_wait.then_some(node)
+    }
+
+    /// Returns whether the replica on a member is on its way back, or an operator keeps it from starting. With
+    /// `is_hurried`, one failed start ends the wait.
+    fn may_return(&self, replicas: &ServiceName, node: &NodeName, kind: HandoverKind, is_hurried: bool) -> bool {
+        let Some(member) = self.members.get(node) else { return false };
         let fails = |name: &&ServiceName| {
-            let (Some(service), member) = (self.catalog.services.get(*name), &self.members[&node]) else {
-                return false;
-            };
-            let tries = if is_planned { service.restart.tries } else { 0 };
+            let Some(service) = self.catalog.services.get(*name) else { return false };
+            let tries = if is_hurried { 0 } else { service.restart.tries };
             let is_down = |network| member.host.networks.get(network) != Some(&Reach::Linked);
             let mut units = member.units.range(Slot::all_of(name)).map(|(_, unit)| unit);
             units.any(|unit| unit.state != UnitState::Ready && (unit.tries > tries || unit.safety.is_stuck))
-                || self.failed_probes(&node).any(|(other, _)| other == *name)
+                || self.failed_probes(node).any(|(other, _)| other == *name)
                 || service.placement.network.as_ref().is_some_and(is_down)
-                    && of_service(&self.placement.units, name).all(|(_, at)| *at != node)
+                    && of_service(&self.placement.units, name).all(|(_, at)| at != node)
         };
-        let must_wait = if !self.members.contains_key(&node) {
-            kind == HandoverKind::Drain || is_planned && is_excluded
-        } else if self.active_nodes(replicas).contains(&node) {
-            is_planned && self.replica(replicas, &node).is_some_and(|state| state.score.is_none())
-        } else {
-            is_excluded
-                || self.catalog.is_maintained(replicas, &node)
-                || self.has_ready_unit(replicas, &node)
-                || !self.must_evacuate(&self.members[&node]) && !self.local_requirements(replicas).iter().any(fails)
-        };
-        must_wait.then_some(node)
+        kind != HandoverKind::CatchUp && self.is_excluded(replicas, node)
+            || self.catalog.is_maintained(replicas, node)
+            || self.has_ready_unit(replicas, node)
+            || !self.must_evacuate(member) && !self.local_requirements(replicas).iter().any(fails)
     }
 
     /// Returns the recorded node, if its replica works and the candidate has not caught up with it in time.
@@ -276,7 +271,6 @@ impl Primary {
         let election = self.roles.elections.get(replicas).filter(|election| election.is_overdue)?;
         self.recorded_holder(role).filter(|node| {
             self.active_nodes(replicas).contains(node)
-                && !self.must_evacuate(&self.members[node])
                 && self.score(replicas, rules, node) > self.score(replicas, rules, &election.order.candidate)
         })
     }

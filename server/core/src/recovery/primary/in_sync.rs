@@ -238,11 +238,9 @@ impl Primary {
     }
 
     /// Returns a node to wait for, preferably the last holder, if none of these replicas with a score is in sync and has
-    /// its data. A node that leaves counts only while its successor has time to catch up.
+    /// its data.
     pub(super) fn missing_in_sync_node(&self, replicas: &ServiceName, ready: &BTreeSet<&NodeName>) -> Option<NodeName> {
-        let is_overdue = self.roles.elections.get(replicas).is_some_and(|election| election.is_overdue);
-        let is_present =
-            |node: &NodeName| ready.contains(node) && !(is_overdue && self.must_evacuate(&self.members[node]));
+        let is_present = |node: &NodeName| ready.contains(node);
         let has_data = |node| !self.is_reinstalled(replicas, node) && !self.has_lost_data(replicas, node);
         let nodes = self.in_sync_set(replicas).nodes;
         if nodes.is_empty() || nodes.iter().any(|node| is_present(node) && has_data(node)) {

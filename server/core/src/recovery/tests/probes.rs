@@ -1,7 +1,7 @@
 //! Tests that a resource found by a probe is adopted or stopped, and never started a second time.
 
 use super::{services::record_maintenance, *};
-use crate::types::service::Fencing;
+use crate::{recovery::Conditions, types::service::Fencing};
 
 /// Defines `fs` and `db`, which follows it, while these copies run. Returns the starts and stops.
 fn define_with_strays(strays: &[(&str, &str)], drained: Option<&str>) -> Vec<String> {
@@ -68,14 +68,28 @@ fn second_copy_stops_when_the_first_has_passed_its_check() {
     assert_eq!(cluster.take_log(), ["n2: clean fs"]);
 }
 
+/// Advances time, and records the duties that the primary wants.
+fn run_with_duties(cluster: &mut Cluster, seconds: u32) {
+    for _ in 0..seconds * 10 {
+        cluster.advance(100);
+        let conditions = Conditions { has_quorum: true, has_duties: true, absent_voters: Some([].into()), ..<_>::default() };
+        let mut record = None;
+        cluster.with_node(&cluster.primary(), |recovery, now, out| record = recovery.on_conditions(now, conditions, true, out));
+        let Some(ChangeKind::Fencing { changes, .. }) = record else { continue };
+        let Catalog { fencing, unsupervised, .. } = Arc::make_mut(&mut cluster.catalog);
+        changes.into_iter().for_each(|change| drop(fencing.apply(<_>::default(), change, unsupervised, |_| false)));
+        cluster.edit(vec![]);
+    }
+}
+
 /// Returns a cluster in which storage keeps failing on n1, while n2 is in maintenance.
 fn failing_storage_beside_maintenance() -> Cluster {
     let mut cluster = Cluster::new(&["n1", "n2"], vec![]);
     let mut fs = service("fs", &[]);
-    (fs.safeguards.probe, fs.safeguards.fencing) = (true, Fencing::IfConfigured);
+    (fs.safeguards.probe, fs.safeguards.fencing) = (true, Fencing::Required);
     cluster.fails.insert((node("n1"), "fs".into()));
     cluster.edit(vec![Edit::Maintain(Scope::Node(node("n2")), Some(String::new())), Edit::Put(fs.into())]);
-    cluster.advance(20_000);
+    run_with_duties(&mut cluster, 20);
     assert!(cluster.take_log().contains(&"n1: start fs".into()));
     cluster.fails.clear();
     cluster
@@ -84,12 +98,12 @@ fn failing_storage_beside_maintenance() -> Cluster {
 #[test]
 fn f1_retry_needs_a_recent_probe_of_a_node_in_maintenance() {
     let mut cluster = failing_storage_beside_maintenance();
-    cluster.advance(60_000);
+    run_with_duties(&mut cluster, 60);
     assert_eq!(cluster.take_log(), ["n1: start fs"]);
 
     let mut cluster = failing_storage_beside_maintenance();
     cluster.strays.insert((node("n2"), slot("fs")));
-    cluster.advance(60_000);
+    run_with_duties(&mut cluster, 60);
     assert_eq!(cluster.take_log(), [""; 0]);
 }
 
@@ -97,7 +111,7 @@ fn f1_retry_needs_a_recent_probe_of_a_node_in_maintenance() {
 fn f1_result_of_a_probe_expires_in_maintenance() {
     let mut cluster = failing_storage_beside_maintenance();
     cluster.hangs.insert((node("n2"), "probe of fs".into()));
-    cluster.advance(60_000);
+    run_with_duties(&mut cluster, 60);
     assert_eq!(cluster.take_log(), [""; 0]);
 }
 

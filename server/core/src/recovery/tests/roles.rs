@@ -4,6 +4,7 @@ mod data_nodes;
 mod handovers;
 mod in_sync;
 mod promotions;
+mod replication;
 mod sequences;
 
 use super::*;

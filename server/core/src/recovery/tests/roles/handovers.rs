@@ -91,20 +91,6 @@ fn p1_new_role_waits_for_the_restart_of_all_instances() {
 }
 
 #[test]
-fn p4_lagging_replicas_wait_a_while_for_a_holder_that_restarts() {
-    for (scores, restart_seconds, expected) in [([9, 6, 5], 2, "n1"), ([9, 6, 5], 8, "n2"), ([9, 9, 5], 2, "n2")] {
-        let mut cluster = Cluster::with_role();
-        let slot = cluster.replica_on("n1").unwrap();
-        cluster.hangs.insert((node("n1"), "db".into()));
-        cluster.end_process(&node("n1"), &slot, "killed");
-        cluster.run_with_scores(scores, restart_seconds);
-        cluster.mark_ready(&node("n1"), &slot);
-        cluster.run_with_scores(scores, 5);
-        assert_eq!(cluster.take_promotions(), [expected], "{scores:?} after {restart_seconds} s");
-    }
-}
-
-#[test]
 fn p4_wait_outlasts_changes_of_the_members() {
     for (seconds, is_starting) in [(2, false), (20, false), (2, true), (20, true)] {
         let mut cluster = Cluster::with_role();
@@ -293,7 +279,10 @@ fn p4_waiting_drain_outlasts_a_shutdown() {
     cluster.run_with_scores([9, 5, 5], 2);
     power_failure(&mut cluster);
     cluster.run_with_scores([9, 5, 5], 20);
-    assert_eq!(cluster.take_promotions(), ["n1", "n1"]);
+    assert_eq!(cluster.take_promotions(), ["n1"]);
+    cluster.edit(vec![Edit::Drain(node("n1"), None)]);
+    cluster.run_with_scores([9, 5, 5], 20);
+    assert_eq!(cluster.take_promotions(), ["n1"]);
 }
 
 #[test]
@@ -339,37 +328,6 @@ fn u9_role_returns_if_no_other_replica_can_be_promoted() {
     cluster.direct(Directive::SwitchOver(request)).unwrap();
     cluster.run_with_scores([9, 9, 9], 5);
     assert_eq!((cluster.take_promotions(), cluster.replica_on("n1")), (vec!["n2".into()], None));
-}
-
-#[test]
-fn failover_waits_only_briefly_for_a_holder_whose_agent_has_restarted() {
-    for (seconds, expected) in [(2, "n1"), (7, "n2")] {
-        let mut cluster = Cluster::with_role();
-        cluster.hangs.insert((node("n1"), "db".into()));
-        cluster.kill_node("n1");
-        cluster.run_transition();
-        cluster.up.insert(node("n1"));
-        cluster.nodes.insert(node("n1"), new_recovery(&node("n1")));
-        cluster.run_transition();
-        cluster.run_with_scores([9, 6, 5], seconds);
-        cluster.mark_ready(&node("n1"), &cluster.replica_on("n1").unwrap());
-        cluster.run_with_scores([9, 6, 5], 2);
-        assert_eq!(cluster.take_promotions(), [expected]);
-    }
-}
-
-#[test]
-fn holder_that_is_back_from_its_drain_can_fail_over() {
-    let mut cluster = Cluster::with_role();
-    cluster.hangs.insert((node("n1"), "db:promoted".into()));
-    for reason in [Some(String::new()), None] {
-        cluster.edit(NODES.map(|host| Edit::Drain(node(host), reason.clone())).into());
-        cluster.run_with_scores([9, 6, 5], 3);
-    }
-    cluster.kill_node("n1");
-    cluster.run_transition();
-    cluster.run_with_scores([9, 6, 5], 3);
-    assert_eq!(cluster.take_promotions(), ["n1", "n2"]);
 }
 
 #[test]

@@ -1,0 +1,107 @@
+//! Refuses definitions that may do harm in this cluster, unless they accept that risk by name (U10).
+
+use quorate_agent_definition::{self as definition, Hazard};
+use quorate_core::{
+    database::catalog::Catalog,
+    types::{
+        ServiceName,
+        service::{Count, Failover, Replication, Service, WithoutQuorum},
+    },
+};
+use quorate_proto::v1::Risk;
+
+use super::ApiError;
+
+/// Hazards, each with its service.
+pub(crate) type Hazards = Vec<(ServiceName, Hazard)>;
+
+/// Refuses the hazards that their services do not accept.
+pub(crate) fn check(catalog: &Catalog, hazards: Hazards) -> Result<(), ApiError> {
+    let refusal = |(name, (risk, text)): (ServiceName, Hazard)| {
+        let service = catalog.services.get(name.without_role())?;
+        let word = risk.as_str_name().trim_start_matches("RISK_").to_lowercase().replace('_', "-");
+        (!definition::accepts(&definition::message(service), risk))
+            .then(|| format!("service {name}: {text}; or add \"{word}\" to its accept_risks"))
+    };
+    let refusals: Vec<_> = hazards.into_iter().filter_map(refusal).collect();
+    if refusals.is_empty() { Ok(()) } else { Err(ApiError::ServiceInvalid(refusals.join("; "))) }
+}
+
+/// Returns the hazards of a service, in itself and through this change of the catalog.
+pub(super) fn of_change(before: &Catalog, after: &Catalog, service: &Service) -> Hazards {
+    let of_change = [
+        node_reset(after, service),
+        early_failover(after, service),
+        missing_ticket(after, service),
+        before.services.get(&service.name).and_then(|old| left_ticket(before.ticket_of(old)?, after, service)),
+        before.services.get(&service.name).and_then(|old| falling_tokens(old, service)),
+        before.services.get(&service.name).and_then(|old| growth(old, service)),
+        left_storage(before, after, service),
+    ];
+    let all = definition::hazards(&definition::message(service)).into_iter().chain(of_change.into_iter().flatten());
+    all.map(|hazard| (service.name.clone(), hazard)).collect()
+}
+
+/// Returns the hazard of a frozen instance beside a watchdog.
+pub(crate) fn node_reset(catalog: &Catalog, service: &Service) -> Option<Hazard> {
+    const TEXT: &str =
+        "a frozen instance has not ended, so each loss of quorum makes the watchdog reset its node: set without_quorum = \"stop\"";
+    let has_watchdog = catalog.fencing.config.devices.values().any(|device| device.is_watchdog);
+    (has_watchdog && service.without_quorum == WithoutQuorum::Freeze && catalog.requires_fencing(service))
+        .then(|| (Risk::NodeReset, TEXT.into()))
+}
+
+fn early_failover(catalog: &Catalog, service: &Service) -> Option<Hazard> {
+    let first = &catalog.first_member(service).filter(|first| first.failover == Failover::Auto)?.name;
+    (service.failover == Failover::Manual && !catalog.requires_fencing(service)).then(|| {
+        let text = format!(
+            "its manual failover does not hold {first} back, which starts elsewhere while it may still run: give {first} that key too"
+        );
+        (Risk::RunsTwice, text)
+    })
+}
+
+fn missing_ticket(catalog: &Catalog, service: &Service) -> Option<Hazard> {
+    let ticket = catalog.ticket_of(service).filter(|_| service.ticket.is_none())?;
+    let text = format!("it may outlast the ticket of its group in a site that is cut off: give it ticket = \"{ticket}\" too");
+    Some((Risk::RunsTwice, text))
+}
+
+fn left_ticket(ticket: &ServiceName, after: &Catalog, service: &Service) -> Option<Hazard> {
+    (after.ticket_of(service) != Some(ticket) && after.is_wanted(&service.name)).then(|| {
+        let text = format!("it may start here while another site still runs it under the ticket {ticket}: stop it in all sites first");
+        (Risk::RunsTwice, text)
+    })
+}
+
+/// Returns the hazard of a service that loses its ticket. Its token then lacks the ticket's part (D4).
+fn falling_tokens(old: &Service, new: &Service) -> Option<Hazard> {
+    let ticket = old.ticket.as_ref().filter(|_| new.ticket.is_none())?;
+    Some((Risk::FallingTokens, format!("its fencing tokens fall without the ticket {ticket}: keep the ticket")))
+}
+
+/// Returns the hazard of a synchronous role with more instances, whose `min_ready` does not grow by as many.
+fn growth(old: &Service, new: &Service) -> Option<Hazard> {
+    let size = |service: &Service| match (service.placement.count, service.role()?.as_role()?) {
+        (Count::Exactly(count), (_, rules)) if rules.replication == Replication::Synchronous => Some((count, rules.min_ready)),
+        _ => None,
+    };
+    let ((old_count, old_min), (count, min_ready)) = size(old).zip(size(new))?;
+    let needed = (old_min + count.saturating_sub(old_count)).min(count - 1);
+    (count > old_count && min_ready < needed).then(|| {
+        let text = format!("with more instances, a failover can promote one that lacks writes: set promoted.min_ready = {needed}");
+        (Risk::LostWrites, text)
+    })
+}
+
+/// Returns the hazard of a service that leaves a group with storage, as when it is applied without the list of the group.
+fn left_storage(before: &Catalog, after: &Catalog, service: &Service) -> Option<Hazard> {
+    let is_left = |member: &&Service| {
+        member.is_storage()
+            && after.services.contains_key(&member.name)
+            && after.group_chain(service).all(|other| other.name != member.name)
+    };
+    let storage = &before.group_chain(before.services.get(&service.name)?).find(is_left)?.name;
+    let text = format!("it leaves the group of {storage}, and may then run without that storage: apply it with its list in [groups]");
+    Some((Risk::MissingStorage, text))
+}
