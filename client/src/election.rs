@@ -20,7 +20,7 @@ impl Session {
     /// reasons, `NAME_MISMATCH`, `LIMIT_REACHED`.
     pub async fn lead(&self, path: &str, value: impl Into<Vec<u8>>) -> Result<Held, Error> {
         let (guard, response) = self.join_election(path, value.into()).await?;
-        Ok(Held::new(guard.into_granted(), response.token))
+        Ok(Held::new(guard.into_granted(Queue::Leadership), response.token))
     }
 
     /// Joins an election until the session [resigns](Self::resign). The response has the fencing token of the term.
@@ -37,7 +37,7 @@ impl Session {
         let (session, path) = (self.token.to_string(), path.to_owned());
         let message = v1::CampaignRequest { session, path, value, delay: None, request_id: request_id() };
         let path_guard = self.path_mutexes.acquire(&message.path).await;
-        let guard = QueueGuard::new(self, &message.path, Queue::Election(Some(message.clone())), path_guard);
+        let guard = QueueGuard::new(self, &message.path, Queue::Election(message.clone()), path_guard);
         match self.client.wait_unary(message, |a, r| async move { a.elections().campaign(r).await }).await {
             Ok(response) => Ok((guard, response)),
             Err(error) => {
@@ -64,8 +64,12 @@ impl Session {
     /// Does not wait for others. Repeated when needed. Reasons: `BAD_REQUEST`, the `SESSION` reasons, `NAME_NOT_HELD`,
     /// `NAME_MISMATCH`, `NOT_SERVED`, `OUTCOME_UNKNOWN`, `REQUEST_FORGOTTEN`.
     pub async fn resign(&self, path: &str) -> Result<v1::ResignResponse, Error> {
+        self.send_resign(path, request_id()).await
+    }
+
+    pub(crate) async fn send_resign(&self, path: &str, request_id: String) -> Result<v1::ResignResponse, Error> {
         let (session, path) = (self.token.to_string(), path.to_owned());
-        let message = v1::ResignRequest { session, path, request_id: request_id(), request_age: None };
+        let message = v1::ResignRequest { session, path, request_id, request_age: None };
         self.client.unary_with(|a| a.resign(&message)).await
     }
 }

@@ -47,8 +47,8 @@ impl Held {
 
     /// Releases the lock or leadership, and waits until other sessions can get it.
     ///
-    /// Repeated when needed. If no agent answers, the attempts continue in the background. Reasons: the `SESSION` reasons,
-    /// `NAME_NOT_HELD`, `NOT_SERVED`, `OUTCOME_UNKNOWN`.
+    /// Repeated when needed. If no agent answers, or the outcome is unknown, the attempts continue in the background.
+    /// Reasons: the `SESSION` reasons, `NAME_NOT_HELD`, `NOT_SERVED`, `OUTCOME_UNKNOWN`, `REQUEST_FORGOTTEN`.
     pub async fn release(self) -> Result<(), Error> {
         self.guard.release().await
     }

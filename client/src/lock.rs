@@ -23,7 +23,7 @@ impl Session {
     /// `LIMIT_REACHED`.
     pub async fn lock(&self, claim: v1::LockClaim) -> Result<Held, Error> {
         let (guard, response) = self.request_lock(claim).await?;
-        Ok(Held::new(guard.into_granted(), response.token))
+        Ok(Held::new(guard.into_granted(Queue::HeldLock(response.token)), response.token))
     }
 
     /// Takes a lock until it is [released](Self::release); the answer has its fencing token.
@@ -32,6 +32,9 @@ impl Session {
     /// gets the same token, and one release ends both.
     pub async fn acquire(&self, claim: v1::LockClaim) -> Result<v1::AcquireLockResponse, Error> {
         let (guard, response) = self.request_lock(claim).await?;
+        if let Some(token) = response.token {
+            self.lock_tokens.insert(guard.path(), token);
+        }
         guard.disarm();
         Ok(response)
     }
@@ -42,8 +45,10 @@ impl Session {
             true => self.path_mutexes.acquire(&path).await,
             false => self.path_mutexes.try_acquire(&path).await?.ok_or_else(held_by_this_session)?,
         };
+        // This request may lead to another grant, or to a place in the queue.
+        self.lock_tokens.remove(&path, self.lock_tokens.get(&path));
         let message = v1::AcquireLockRequest { session, claim: Some(claim), request_id: request_id() };
-        let guard = QueueGuard::new(self, &path, Queue::Lock(Some(message.clone())), path_guard);
+        let guard = QueueGuard::new(self, &path, Queue::Lock(message.clone()), path_guard);
         let call = |attempt: Attempt| attempt.acquire_lock(&message);
         let response =
             if should_wait { self.client.wait_unary_with(call).await } else { self.client.unary_with(call).await };
@@ -61,11 +66,26 @@ impl Session {
 
     /// Releases a lock, or leaves its queue.
     ///
-    /// Does not wait for others. Repeated when needed. Reasons: `BAD_REQUEST`, the `SESSION` reasons, `NAME_NOT_HELD`,
-    /// `NAME_MISMATCH`, `NOT_SERVED`, `OUTCOME_UNKNOWN`, `REQUEST_FORGOTTEN`.
+    /// Does not wait for others. Repeated when needed. After an unknown outcome, call it again until it succeeds or fails
+    /// with `NAME_NOT_HELD`. Reasons: `BAD_REQUEST`, the `SESSION` reasons, `NAME_NOT_HELD`, `NAME_MISMATCH`,
+    /// `NOT_SERVED`, `OUTCOME_UNKNOWN`, `REQUEST_FORGOTTEN`.
     pub async fn release(&self, path: &str) -> Result<v1::ReleaseLockResponse, Error> {
+        let token = self.lock_tokens.get(path);
+        let result = self.send_release(path, token, request_id()).await;
+        if result.as_ref().err().is_none_or(Error::is_certain_refusal) {
+            self.lock_tokens.remove(path, token);
+        }
+        result
+    }
+
+    pub(crate) async fn send_release(
+        &self,
+        path: &str,
+        token: Option<v1::Token>,
+        request_id: String,
+    ) -> Result<v1::ReleaseLockResponse, Error> {
         let (session, path) = (self.token.to_string(), path.to_owned());
-        let message = v1::ReleaseLockRequest { session, path, request_id: request_id(), ..<_>::default() };
+        let message = v1::ReleaseLockRequest { session, path, token, request_id, request_age: None };
         self.client.unary_with(|a| a.release_lock(&message)).await
     }
 }

@@ -99,7 +99,8 @@ pub enum Reason {
     RevisionCompacted,
     /// The lease has ended, never existed, or belongs to another account. Nothing was changed.
     LeaseNotFound,
-    /// The retry came too late for the cluster to tell whether the change was made. Do not retry: read the values.
+    /// The retry came too late for the cluster to tell whether the change was made. See
+    /// [`Error::outcome_unknown`](crate::Error::outcome_unknown) for a safe repetition.
     RequestForgotten,
     /// A reason that this version of the client does not know, as the agent wrote it.
     Unknown(String),

@@ -5,6 +5,8 @@ mod options;
 mod path_mutex;
 mod pending;
 pub(crate) mod queue_guard;
+mod tokens;
+mod withdrawal;
 
 use std::future::ready;
 use std::sync::Arc;
@@ -21,6 +23,7 @@ use self::keepalive::{KeepAliveTask, SessionState};
 pub use self::options::SessionOptions;
 use self::path_mutex::PathMutexes;
 use self::pending::PendingRequests;
+use self::tokens::LockTokens;
 use crate::client::Client;
 use crate::clock::BootInstant;
 use crate::error::{Error, stream_ended};
@@ -51,6 +54,7 @@ pub struct Session {
     state: watch::Receiver<SessionState>,
     pub(crate) pending: PendingRequests,
     pub(crate) path_mutexes: PathMutexes,
+    pub(crate) lock_tokens: LockTokens,
     /// Whether the session stays in queues when a waiting call is cancelled.
     keeps_places: bool,
     _keepalive: Arc<AbortOnDrop>,
@@ -124,8 +128,19 @@ impl Client {
         let keepalive = KeepAliveTask { pool: self.pool.clone(), session: token.clone(), ttl, state: state_sender };
         let keepalive = Arc::new(AbortOnDrop(tokio::spawn(keepalive.run()).abort_handle()));
         let (client, token, id) = (self.clone(), token.into(), id.into());
-        let (pending, path_mutexes) = (PendingRequests::default(), PathMutexes::default());
-        Session { client, token, id, ttl, state, pending, path_mutexes, keeps_places: false, _keepalive: keepalive }
+        let (pending, path_mutexes, lock_tokens) = Default::default();
+        Session {
+            client,
+            token,
+            id,
+            ttl,
+            state,
+            pending,
+            path_mutexes,
+            lock_tokens,
+            keeps_places: false,
+            _keepalive: keepalive,
+        }
     }
 
     /// Returns the current sessions, in the order in which they were opened; all pages as one response.

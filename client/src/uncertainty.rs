@@ -13,6 +13,9 @@ impl Error {
     /// Whether the call changes something and may have done so, or may still do so, although it failed. False for reads.
     ///
     /// The outcome of a call whose future is dropped is unknown too.
+    ///
+    /// A read does not settle it: a delayed attempt may arrive afterwards. Give a change a condition on the revision, and
+    /// repeat it with the same condition, so that only one attempt can succeed.
     pub fn outcome_unknown(&self) -> bool {
         match self {
             Self::Lost(_) => true,

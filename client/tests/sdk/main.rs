@@ -5,6 +5,7 @@
 mod calls;
 mod outcomes;
 mod recovery;
+mod sessions;
 mod support;
 mod values;
 mod watches;
