@@ -206,9 +206,11 @@ func (b *Barrier) Leave(ctx context.Context) (uint64, error) {
 //
 // Errors: [ErrBarrierNotThere] if the session has not entered the barrier.
 func (b *Barrier) Abort(ctx context.Context, reason string) (uint64, error) {
-	request := &v1.AbortBarrierRequest{Session: b.session.token, Path: b.path, Reason: reason, RequestId: requestID()}
+	id := requestID()
 	answer, err := ask(ctx, b.session.pool, func(ctx context.Context, stubs *Stubs) (*v1.AbortBarrierResponse, error) {
-		return stubs.Barriers.AbortBarrier(ctx, request)
+		return stubs.Barriers.AbortBarrier(ctx, &v1.AbortBarrierRequest{
+			Session: b.session.token, Path: b.path, Reason: reason, RequestId: id, RequestAge: requestAge(ctx),
+		})
 	})
 	return answer.GetGeneration(), err
 }

@@ -145,7 +145,7 @@ func Call[T any](
 const (
 	// Latest: the response includes every change that any agent has confirmed.
 	Latest = v1.Consistency_CONSISTENCY_LATEST
-	// Local: the answering agent returns its own state, which may be slightly older. This also works without quorum.
+	// Local: the answering agent returns its own state, which may lack such changes. This also works without quorum.
 	Local = v1.Consistency_CONSISTENCY_LOCAL
 )
 
@@ -294,16 +294,12 @@ type BindOptions struct {
 // [ErrNameChanged] if the binding was last changed at another revision, [ErrNameMismatch] if the path has another use,
 // such as a lock, or another mode.
 func (s *Session) Bind(ctx context.Context, path string, value []byte, options BindOptions) (*v1.BindNameResponse, error) {
-	request := &v1.BindNameRequest{
-		Session:          s.token,
-		Path:             path,
-		Value:            value,
-		Shared:           options.Shared,
-		ExpectedRevision: options.ExpectedRevision,
-		RequestId:        requestID(),
-	}
+	id := requestID()
 	return ask(ctx, s.pool, func(ctx context.Context, stubs *Stubs) (*v1.BindNameResponse, error) {
-		return stubs.Names.BindName(ctx, request)
+		return stubs.Names.BindName(ctx, &v1.BindNameRequest{
+			Session: s.token, Path: path, Value: value, Shared: options.Shared, ExpectedRevision: options.ExpectedRevision,
+			RequestId: id, RequestAge: requestAge(ctx),
+		})
 	})
 }
 
@@ -313,11 +309,11 @@ func (s *Session) Bind(ctx context.Context, path string, value []byte, options B
 // Errors: [ErrNameNotHeld] if the session has no such binding, [ErrNameChanged] if the binding was last changed at
 // another revision.
 func (s *Session) Unbind(ctx context.Context, path string, expectedRevision *uint64) error {
-	request := &v1.UnbindNameRequest{
-		Session: s.token, Path: path, ExpectedRevision: expectedRevision, RequestId: requestID(),
-	}
+	id := requestID()
 	_, err := ask(ctx, s.pool, func(ctx context.Context, stubs *Stubs) (*v1.UnbindNameResponse, error) {
-		return stubs.Names.UnbindName(ctx, request)
+		return stubs.Names.UnbindName(ctx, &v1.UnbindNameRequest{
+			Session: s.token, Path: path, ExpectedRevision: expectedRevision, RequestId: id, RequestAge: requestAge(ctx),
+		})
 	})
 	return err
 }
@@ -354,20 +350,32 @@ func (e *Elections) Observe(path string, options WatchOptions) *Watch[v1.Observe
 // Barriers reads the state of barriers.
 type Barriers struct{ part }
 
-// Get returns the state of a barrier, with the missing participants.
+// Get returns the latest state of a barrier, with the missing participants.
 //
 // Errors: [ErrBarrierNotThere] if the barrier is empty.
 func (b *Barriers) Get(ctx context.Context, path string) (*v1.Barrier, error) {
+	return b.GetWith(ctx, path, Latest)
+}
+
+// GetWith is [Barriers.Get] with a consistency.
+func (b *Barriers) GetWith(ctx context.Context, path string, consistency v1.Consistency) (*v1.Barrier, error) {
 	answer, err := ask(ctx, b.pool, func(ctx context.Context, stubs *Stubs) (*v1.GetBarrierResponse, error) {
-		return stubs.Barriers.GetBarrier(ctx, &v1.GetBarrierRequest{Path: path})
+		return stubs.Barriers.GetBarrier(ctx, &v1.GetBarrierRequest{Path: path, Consistency: consistency})
 	})
 	return answer.GetBarrier(), err
 }
 
 // List returns the barriers whose paths have a given prefix, sorted by path. Each page is fetched when it is needed.
 func (b *Barriers) List(ctx context.Context, prefix string) iter.Seq2[*v1.Barrier, error] {
+	return b.ListWith(ctx, prefix, Latest)
+}
+
+// ListWith is [Barriers.List] with a consistency.
+func (b *Barriers) ListWith(ctx context.Context, prefix string, consistency v1.Consistency) iter.Seq2[*v1.Barrier, error] {
 	return pages(ctx, b.pool, func(ctx context.Context, stubs *Stubs, token string) (*v1.ListBarriersResponse, error) {
-		return stubs.Barriers.ListBarriers(ctx, &v1.ListBarriersRequest{Prefix: prefix, PageSize: page, PageToken: token})
+		return stubs.Barriers.ListBarriers(ctx, &v1.ListBarriersRequest{
+			Prefix: prefix, Consistency: consistency, PageSize: page, PageToken: token,
+		})
 	}, (*v1.ListBarriersResponse).GetBarriers)
 }
 
@@ -382,21 +390,31 @@ func (b *Barriers) Watch(path string, options WatchOptions) *Watch[v1.WatchBarri
 // Sessions reads the sessions of the cluster.
 type Sessions struct{ part }
 
-// Get returns one session, as the answering agent knows it.
+// Get returns the latest state of one session.
 //
 // Errors: [ErrSessionUnknown] if this cluster never had such a session, [ErrSessionEnded] if the session was closed or
 // has expired.
 func (s *Sessions) Get(ctx context.Context, id string) (*v1.Session, error) {
+	return s.GetWith(ctx, id, Latest)
+}
+
+// GetWith is [Sessions.Get] with a consistency.
+func (s *Sessions) GetWith(ctx context.Context, id string, consistency v1.Consistency) (*v1.Session, error) {
 	answer, err := ask(ctx, s.pool, func(ctx context.Context, stubs *Stubs) (*v1.GetSessionResponse, error) {
-		return stubs.Sessions.GetSession(ctx, &v1.GetSessionRequest{SessionId: id})
+		return stubs.Sessions.GetSession(ctx, &v1.GetSessionRequest{SessionId: id, Consistency: consistency})
 	})
 	return answer.GetSession(), err
 }
 
 // List returns the sessions, in the order in which they were opened. Each page is fetched when it is needed.
 func (s *Sessions) List(ctx context.Context) iter.Seq2[*v1.Session, error] {
+	return s.ListWith(ctx, Latest)
+}
+
+// ListWith is [Sessions.List] with a consistency.
+func (s *Sessions) ListWith(ctx context.Context, consistency v1.Consistency) iter.Seq2[*v1.Session, error] {
 	return pages(ctx, s.pool, func(ctx context.Context, stubs *Stubs, token string) (*v1.ListSessionsResponse, error) {
-		return stubs.Sessions.ListSessions(ctx, &v1.ListSessionsRequest{PageSize: page, PageToken: token})
+		return stubs.Sessions.ListSessions(ctx, &v1.ListSessionsRequest{Consistency: consistency, PageSize: page, PageToken: token})
 	}, (*v1.ListSessionsResponse).GetSessions)
 }
 

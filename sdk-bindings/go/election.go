@@ -57,26 +57,29 @@ func (e *Election) isFree(ctx context.Context, stubs *Stubs) bool {
 }
 
 func (e *Election) resign(Token) withdrawal {
-	request := &v1.ResignRequest{Session: e.session.token, Path: e.at.path, RequestId: requestID()}
-	return func(ctx context.Context, stubs *Stubs) error {
-		_, err := stubs.Elections.Resign(ctx, request)
+	return releasing(func(ctx context.Context, stubs *Stubs, id string) error {
+		_, err := stubs.Elections.Resign(ctx, &v1.ResignRequest{
+			Session: e.session.token, Path: e.at.path, RequestId: id, RequestAge: requestAge(ctx),
+		})
 		return err
-	}
+	})
 }
 
 // Proclaim changes the value that others can read while this session leads. The call is safe to repeat.
 //
 // Errors: [ErrNameNotHeld] if the session does not lead.
 func (e *Election) Proclaim(ctx context.Context, value []byte) error {
-	request := &v1.ProclaimRequest{Session: e.session.token, Path: e.at.path, Value: value, RequestId: requestID()}
+	id := requestID()
 	_, err := ask(ctx, e.session.pool, func(ctx context.Context, stubs *Stubs) (*v1.ProclaimResponse, error) {
-		return stubs.Elections.Proclaim(ctx, request)
+		return stubs.Elections.Proclaim(ctx, &v1.ProclaimRequest{
+			Session: e.session.token, Path: e.at.path, Value: value, RequestId: id, RequestAge: requestAge(ctx),
+		})
 	})
 	return err
 }
 
-// Resign resigns, or leaves the election, also if the context has already ended. If no agent answers within 1 s, it
-// continues in the background. The call is safe to repeat.
+// Resign resigns, or leaves the election, also if the context has already ended. If no agent answers within 1 s, or
+// the outcome is unknown, it continues in the background. The call is safe to repeat.
 //
 // Errors: [ErrNameNotHeld] if this object neither leads nor is a candidate.
 func (e *Election) Resign(ctx context.Context) error { return e.giveUp(ctx, e.resign) }

@@ -132,8 +132,8 @@ const (
 	// ErrLeaseNotFound: the lease has expired, was revoked, never existed, or belongs to another account. Nothing was
 	// changed.
 	ErrLeaseNotFound Reason = "LEASE_NOT_FOUND"
-	// ErrRequestForgotten: a retry came too late for the cluster to recognize it. The change may have been made. Read the
-	// values.
+	// ErrRequestForgotten: a retry came too late for the cluster to recognize it. The change may have been made. See
+	// [OutcomeUnknown] for a safe repetition.
 	ErrRequestForgotten Reason = "REQUEST_FORGOTTEN"
 )
 

@@ -25,6 +25,19 @@ type granted interface{ GetToken() *v1.Token }
 // giving makes the call that releases a grant with this token. The zero token releases any grant.
 type giving = func(Token) withdrawal
 
+// releasing makes a release that keeps its request id until the cluster has forgotten that, and then takes a new one. A
+// new request cannot end a later grant, because the path stays in the local queue until the release has ended.
+func releasing(send func(ctx context.Context, stubs *Stubs, id string) error) withdrawal {
+	id := requestID()
+	return func(ctx context.Context, stubs *Stubs) error {
+		err := send(ctx, stubs, id)
+		if err != nil && failed(stubs.Endpoint, err).Reason == ErrRequestForgotten {
+			id = requestID()
+		}
+		return err
+	}
+}
+
 // Path returns the path.
 func (g *grant) Path() string { return g.at.path }
 

@@ -109,18 +109,18 @@ func (l *Lock) isFree(ctx context.Context, stubs *Stubs) bool {
 
 // release makes the call that releases a grant with this token. The zero token releases any grant.
 func (l *Lock) release(token Token) withdrawal {
-	request := &v1.ReleaseLockRequest{Session: l.session.token, Path: l.at.path, RequestId: requestID()}
-	if token != (Token{}) {
-		request.Token = token.Proto()
-	}
-	return func(ctx context.Context, stubs *Stubs) error {
+	return releasing(func(ctx context.Context, stubs *Stubs, id string) error {
+		request := &v1.ReleaseLockRequest{Session: l.session.token, Path: l.at.path, RequestId: id, RequestAge: requestAge(ctx)}
+		if token != (Token{}) {
+			request.Token = token.Proto()
+		}
 		_, err := stubs.Locks.ReleaseLock(ctx, request)
 		return err
-	}
+	})
 }
 
 // Release releases the lock, or leaves the queue, also if the context has already ended. If no agent answers within 1
-// s, it continues in the background. The call is safe to repeat.
+// s, or the outcome is unknown, it continues in the background. The call is safe to repeat.
 //
 // Errors: [ErrNameNotHeld] if this object neither holds the lock nor waits for it; [ErrSessionEnded] or another session
 // error if the session is over, and has lost the lock: another session may hold it already.

@@ -11,7 +11,9 @@ import (
 )
 
 // OutcomeUnknown tells whether a call that failed with this error may have made its change, or may still make it. This
-// is so when any attempt was sent and got no definite answer. Read the state before you repeat such a call.
+// is so when any attempt was sent and got no definite answer. A read does not settle it: a delayed attempt may arrive
+// afterwards. Give a change a condition on the revision, and repeat it with the same condition, so that only one attempt
+// can succeed.
 //
 // Calls return [context.Canceled], [context.DeadlineExceeded] and [ErrClosed] unwrapped, so these values cannot carry an
 // outcome. For them the result is always true, also after a read or a call that sent nothing. A [DeadlineError] has its

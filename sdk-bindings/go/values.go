@@ -148,8 +148,8 @@ func (v *Values) Change(
 // that differ, a period begins a tenth early (30 s at most), and two runs are a tenth apart (1 min at most). If the job
 // fails, delete the value, so that another caller can do the job.
 //
-// Errors: those of [Values.Put], except [ErrValueChanged]. If the outcome is unknown, read the value to see who was
-// first.
+// Errors: those of [Values.Put], except [ErrValueChanged]. If the outcome is unknown, call it again: at most one
+// attempt succeeds. If the result is then false, the value says who was first, which may be this caller.
 func (v *Values) FirstInPeriod(ctx context.Context, path string, period time.Duration, who string) (bool, error) {
 	id, conditions := requestID(), []*v1.ValueCondition{IfOlderThan(path, almost(period))}
 	_, err := ask(ctx, v.pool, func(ctx context.Context, stubs *Stubs) (*v1.PutValueResponse, error) {

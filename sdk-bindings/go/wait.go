@@ -194,9 +194,10 @@ func (s *Session) leave(ctx context.Context, one *entry, limit time.Duration, le
 	}
 }
 
-// isUnanswered tells whether no agent has answered a call.
+// isUnanswered tells whether no agent has given a definite answer to a call.
 func isUnanswered(err error) bool {
-	return errors.Is(err, ErrUnavailable) || errors.Is(err, context.DeadlineExceeded)
+	return errors.Is(err, ErrUnavailable) || errors.Is(err, context.DeadlineExceeded) ||
+		errors.As(err, new(*RefusedError)) && OutcomeUnknown(err)
 }
 
 // answers tells whether any agent responds.

@@ -13,8 +13,8 @@ use std::{
 
 use futures_util::{Stream, StreamExt};
 use quorate::{
-    Client, ClientOptions, Error, EventWatchOptions, Loss, MembershipWatchOptions, NameWatchOptions, Session,
-    SessionOptions, v1,
+    Client, ClientOptions, Error, EventWatchOptions, LookupOptions, Loss, MembershipWatchOptions, NameWatchOptions,
+    Session, SessionOptions, v1,
 };
 use serde_json::{Map, Value, json};
 use tokio::{
@@ -160,6 +160,7 @@ impl Driver {
     async fn query(&self, args: &Args) -> Result<Value, Failure> {
         let client = self.client(args)?;
         let path = text(args, "path");
+        let (is_local, local) = (args.contains_key("local"), LookupOptions::new().local(true));
         Ok(match text(args, "op").as_str() {
             "agent" => json!({"node": client.agent().await?.header.unwrap_or_default().node_name}),
             "view" => {
@@ -195,12 +196,17 @@ impl Driver {
                 json!({"bindings": bindings.iter().map(binding_json).collect::<Vec<_>>()})
             }
             "names" => {
-                let bindings = client.names(&text(args, "prefix")).await?.bindings;
+                let prefix = text(args, "prefix");
+                let response =
+                    if is_local { client.names_with(&prefix, local).await } else { client.names(&prefix).await };
+                let bindings = response?.bindings;
                 let path = |binding: Option<&v1::Binding>| binding.map(|binding| binding.path.clone());
                 json!({"count": bindings.len(), "first": path(bindings.first()), "last": path(bindings.last())})
             }
             "barrier" => {
-                let barrier = client.barrier(&path).await?.barrier.unwrap_or_default();
+                let response =
+                    if is_local { client.barrier_with(&path, local).await } else { client.barrier(&path).await };
+                let barrier = response?.barrier.unwrap_or_default();
                 json!({"arrived": barrier.arrived_session_ids.len(), "missing": barrier.missing})
             }
             "recovery" => {

@@ -44,6 +44,7 @@ pub async fn change(client: &Client, args: &Args, held: Option<v1::Token>) -> Re
 
 pub async fn read(client: &Client, args: &Args) -> Result<Value, Failure> {
     let options = ReadOptions::new().revision(number(args, "at_revision").unwrap_or_default());
+    let options = if args.contains_key("local") { options.local(true) } else { options };
     Ok(match text(args, "op").as_str() {
         "value" => match client.value_with(&text(args, "path"), options).await?.value {
             Some(stored) => value_json(&stored),

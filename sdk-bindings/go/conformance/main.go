@@ -29,7 +29,7 @@ type step struct {
 	Client, Session, Path, Watch, Kind, Cursor, Token, Label, Group, Prefix      string
 	Value, Reason, Mode, Departure, Participant, Late, Error, Lock, Who, At, Key string
 	Endpoints, Requires, Delete                                                  []string
-	Try, Shared, Double                                                          bool
+	Try, Shared, Double, Local                                                   bool
 	Size                                                                         int
 	Rounds                                                                       int
 	Limit, Least, Level                                                          uint32
@@ -60,6 +60,14 @@ type step struct {
 type seconds float64
 
 func (s seconds) span() time.Duration { return time.Duration(float64(s) * float64(time.Second)) }
+
+// consistency returns the consistency of a read: the zero value, unless the step asks for the agent's own copy.
+func (s *step) consistency() (wanted v1.Consistency) {
+	if s.Local {
+		return quorate.Local
+	}
+	return wanted
+}
 
 // value returns the value of the step, or a value of the given size.
 func (s *step) value() []byte {
@@ -304,7 +312,7 @@ func (d *driver) do(s step) (result, error) {
 		}
 		return result{"bindings": bindings}, err
 	case "names":
-		return listed(client.Names.List(ctx, s.Prefix, quorate.Local))
+		return listed(client.Names.List(ctx, s.Prefix, s.consistency()))
 	case "put", "delete", "value", "values", "change", "first", "count", "delete_prefix",
 		"grant_lease", "renew_lease", "lease", "revoke_lease":
 		return d.doValues(ctx, client.Values, s)
@@ -332,7 +340,7 @@ func (d *driver) do(s step) (result, error) {
 		generation, err := d.barrierOf(session, key, s).Abort(ctx, s.Reason)
 		return result{"generation": generation}, err
 	case "barrier":
-		answer, err := client.Barriers.Get(ctx, s.Path)
+		answer, err := client.Barriers.GetWith(ctx, s.Path, s.consistency())
 		return result{"arrived": len(answer.GetArrivedSessionIds()), "missing": answer.GetMissing()}, err
 	case "watch":
 		made, err := watchOf(client, s)

@@ -13,7 +13,7 @@ import (
 // doValues carries out the operations for durable values.
 func (d *driver) doValues(ctx context.Context, values *quorate.Values, s step) (result, error) {
 	paths := quorate.Range{Prefix: s.Prefix, Start: s.Start, End: s.EndBefore}
-	read := quorate.ReadOptions{Revision: s.AtRevision}
+	read := quorate.ReadOptions{Revision: s.AtRevision, Consistency: s.consistency()}
 	switch s.Op {
 	case "put":
 		options := quorate.PutOptions{TTL: s.TTL.span(), Lease: s.Lease}

@@ -22,6 +22,7 @@ import io.quorate.Token;
 import io.quorate.Watch;
 import io.quorate.WatchOptions;
 import io.quorate.v1.Binding;
+import io.quorate.v1.Consistency;
 import io.quorate.v1.DeparturePolicy;
 import io.quorate.v1.GetCallerResponse;
 import io.quorate.v1.GetLockResponse;
@@ -120,8 +121,7 @@ final class Driver {
                         client(args).names().get(text(args, "path")).stream()
                                 .map(Driver::shown)
                                 .toList());
-            case "names" ->
-                listed(client(args).names().list(text(args, "prefix")).map(Binding::getPath));
+            case "names" -> namesListed(args);
             case "put" -> ValueSteps.put(client(args).values(), args, conditions(args));
             case "delete", "delete_prefix", "value", "values", "count", "change", "first" ->
                 ValueSteps.onValues(client(args).values(), op, args);
@@ -293,8 +293,17 @@ final class Driver {
         return answer;
     }
 
+    private Map<String, Object> namesListed(JsonObject args) {
+        var names = client(args).names();
+        String prefix = text(args, "prefix");
+        var found = is(args, "local") ? names.list(prefix, Consistency.CONSISTENCY_LOCAL) : names.list(prefix);
+        return listed(found.map(Binding::getPath));
+    }
+
     private Map<String, Object> barrierShown(JsonObject args) {
-        io.quorate.v1.Barrier answer = client(args).barriers().get(text(args, "path"));
+        io.quorate.v1.Barrier answer = is(args, "local")
+                ? client(args).barriers().get(text(args, "path"), Consistency.CONSISTENCY_LOCAL)
+                : client(args).barriers().get(text(args, "path"));
         return Map.of("arrived", answer.getArrivedSessionIdsCount(), "missing", answer.getMissing());
     }
 

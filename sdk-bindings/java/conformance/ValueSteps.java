@@ -12,6 +12,7 @@ import io.quorate.ValueWatchOptions;
 import io.quorate.Values;
 import io.quorate.v1.Binding;
 import io.quorate.v1.ChangeValuesResponse;
+import io.quorate.v1.Consistency;
 import io.quorate.v1.DeleteValuesResponse;
 import io.quorate.v1.PutValueResponse;
 import io.quorate.v1.Value;
@@ -78,7 +79,11 @@ final class ValueSteps {
                 DeleteValuesResponse answer = all ? values.deleteAll() : values.deleteRange(range);
                 yield Map.of("revision", answer.getRevision(), "deleted", answer.getDeleted());
             }
-            case "value" -> shown(values.get(path, revision));
+            case "value" -> {
+                Values source =
+                        Driver.is(args, "local") ? values.withConsistency(Consistency.CONSISTENCY_LOCAL) : values;
+                yield shown(source.get(path, revision));
+            }
             case "values" -> Driver.listed(values.list(range, revision).map(Value::getPath));
             case "count" -> Map.of("count", values.count(range, revision));
             case "change" -> change(values, args);

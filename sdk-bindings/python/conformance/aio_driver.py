@@ -149,7 +149,7 @@ class Driver:
         return {"bindings": [item_shown(binding) for binding in found]}
 
     async def do_names(self, args: Args) -> Result:
-        paths = [binding.path async for binding in self.client(args).names.list(args["prefix"])]
+        paths = [binding.path async for binding in self.client(args).names.list(args["prefix"], **freshness(args))]
         return {"count": len(paths), "first": paths[0] if paths else None, "last": paths[-1] if paths else None}
 
     async def do_put(self, args: Args) -> Result:
@@ -170,7 +170,7 @@ class Driver:
         return {"revision": answer.revision, "deleted": answer.deleted}
 
     async def do_value(self, args: Args) -> Result:
-        found = await self.client(args).values.get(args["path"], revision=args.get("at_revision", 0))
+        found = await self.client(args).values.get(args["path"], revision=args.get("at_revision", 0), **freshness(args))
         return {**item_shown(found), "lease": found.lease_id} if found else {"value": None, "revision": 0, "lease": 0}
 
     async def do_values(self, args: Args) -> Result:
@@ -225,7 +225,7 @@ class Driver:
         return {"generation": await self.barrier(args).abort(args["reason"])}
 
     async def do_barrier(self, args: Args) -> Result:
-        answer = await self.client(args).barriers.get(args["path"])
+        answer = await self.client(args).barriers.get(args["path"], **freshness(args))
         return {"arrived": len(answer.arrived_session_ids), "missing": answer.missing}
 
     async def do_watch(self, args: Args) -> Result:
@@ -400,6 +400,10 @@ class Program(Participant):
 def patience(args: Args) -> Args:
     """The arguments for a wait: the timeout, and whether to keep the place."""
     return {name: args[name] for name in ("timeout", "keep_place") if name in args}
+
+
+def freshness(args: Args) -> Args:
+    return {"latest": False} if args.get("local") else {}
 
 
 def path_range(args: Args) -> Args:

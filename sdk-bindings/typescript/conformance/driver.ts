@@ -178,7 +178,7 @@ const steps: Record<string, (args: Args) => Promise<Result> | Result> = {
     return { bindings: found.map(entryShown) };
   },
   async names(args) {
-    return listed(await all(clients.get(args.client).names.list(args.prefix)));
+    return listed(await all(clients.get(args.client).names.list(args.prefix, freshness(args))));
   },
   async put(args) {
     const expectedRevision = big(args.revision);
@@ -197,7 +197,9 @@ const steps: Record<string, (args: Args) => Promise<Result> | Result> = {
     return { revision, deleted };
   },
   async value(args) {
-    const found = await clients.get(args.client).values.get(args.path, { revision: big(args.at_revision) });
+    const found = await clients
+      .get(args.client)
+      .values.get(args.path, { revision: big(args.at_revision), ...freshness(args) });
     return found ? { ...entryShown(found), lease: found.leaseId } : { value: null, revision: 0, lease: 0 };
   },
   async values(args) {
@@ -252,7 +254,7 @@ const steps: Record<string, (args: Args) => Promise<Result> | Result> = {
     return { generation: await barrierOf(args).abort(args.reason) };
   },
   async barrier(args) {
-    const answer = await clients.get(args.client).barriers.get(args.path);
+    const answer = await clients.get(args.client).barriers.get(args.path, freshness(args));
     return { arrived: answer.arrivedSessionIds.length, missing: answer.missing };
   },
   watch(args) {
@@ -340,6 +342,10 @@ const steps: Record<string, (args: Args) => Promise<Result> | Result> = {
 /** The arguments for a wait: the timeout, and whether to keep the place. */
 function waiting(args: Args): WaitOptions {
   return { timeoutMs: ms(args.timeout), keepPlace: args.keep_place };
+}
+
+function freshness(args: Args) {
+  return args.local ? { latest: false } : {};
 }
 
 function rangeOf(args: Args): PathRange {

@@ -8,7 +8,7 @@
 import { timestampDate } from "@bufbuild/protobuf/wkt";
 import { pages } from "../src/core/services.js";
 import type * as v1 from "../src/v1.js";
-import { EventKind } from "../src/v1.js";
+import { Consistency, EventKind } from "../src/v1.js";
 import { AccessDenied, BadKey, BarrierNotThere, Client } from "../src/web/index.js";
 import { operate, type Verb } from "./actions.js";
 import { Asking } from "./ask.js";
@@ -148,7 +148,8 @@ async function listServices(): Promise<void> {
 
 /** Lists the first values once; `keep` repeats it. A watch would send all values with their bytes. */
 async function listValues(signal: AbortSignal): Promise<void> {
-  const request = { pathsOnly: true, pageSize: MOST_VALUES };
+  // The page shows the agent's own copy, also without quorum.
+  const request = { consistency: Consistency.LOCAL, pathsOnly: true, pageSize: MOST_VALUES };
   try {
     cluster.values = await client.call((stubs, how) => stubs.values.listValues(request, how), { signal });
   } catch {
@@ -175,7 +176,7 @@ async function listSites(signal: AbortSignal): Promise<void> {
 /** Reads the state of a barrier after an event there. */
 async function lookAt(path: string): Promise<void> {
   try {
-    cluster.hearBarrier(path, await client.barriers.get(path));
+    cluster.hearBarrier(path, await client.barriers.get(path, { latest: false }));
   } catch (error) {
     if (!(error instanceof BarrierNotThere)) return;
     cluster.hearBarrier(path, undefined);

@@ -4,7 +4,7 @@ steps:
   - {on: a, do: open_session, client: c, session: s, ttl: 30}
   - {on: a, do: bind, session: s, path: "names/ключ/鍵/🔑/مفتاح", value: "значение 値 ✓"}
   - {on: a, do: name, client: c, path: "names/ключ/鍵/🔑/مفتاح", expect: {bindings: [{value: "значение 値 ✓"}]}}
-  - {on: a, do: names, client: c, prefix: "names/ключ/", until: true, expect: {count: 1, first: "names/ключ/鍵/🔑/مفتاح"}}
+  - {on: a, do: names, client: c, prefix: "names/ключ/", expect: {count: 1, first: "names/ключ/鍵/🔑/مفتاح"}}
   - {on: a, do: bind, session: s, path: names/large, size: 65536}
   - {on: a, do: name, client: c, path: names/large, expect: {bindings: [{size: 65536}]}}
   - {on: a, do: bind, session: s, path: names/large, size: 65537, fails: {kind: refused, reason: LIMIT_REACHED}}
@@ -19,4 +19,4 @@ steps:
   - {on: b, do: bind, session: s, path: names/shared, value: b, shared: true}
   - {on: b, do: acquire, session: s, path: names/shared, try: true, fails: {kind: refused, reason: NAME_MISMATCH}}
   - {fill: many/, count: 2500}
-  - {on: a, do: names, client: c, prefix: many/, until: true, expect: {count: 2500, first: many/0000, last: many/2499}}
+  - {on: a, do: names, client: c, prefix: many/, expect: {count: 2500, first: many/0000, last: many/2499}}

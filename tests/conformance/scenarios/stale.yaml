@@ -32,8 +32,8 @@ steps:
   - {on: a, do: stale, watch: w, expect: {stale: false}}
   - {on: a, do: stale, watch: stays, until: true, expect: {stale: true}}
   - {on: a, do: name, client: reading, path: bound/b, until: true, expect: {bindings: [{value: "2"}]}}
-  - {on: a, do: names, client: alone, prefix: bound/, expect: {count: 0}}
-  - {on: a, do: names, client: strict, prefix: bound/, fails: {kind: unavailable}}
+  - {on: a, do: names, client: alone, prefix: bound/, local: true, expect: {count: 0}}
+  - {on: a, do: names, client: strict, prefix: bound/, local: true, fails: {kind: unavailable}}
   - {on: b, do: release, session: s, path: stale/lock}
   - {end: queued, expect: {token: {above: $old}}}
   - {reconnect: 3}

@@ -10,7 +10,7 @@ steps:
   - {cut_off: 3}
   - {cut_off: 1}
   - {on: a, do: stale, watch: w, until: true, expect: {stale: true}}
-  - {on: a, do: names, client: c, prefix: seen/, expect: {count: 1}}
+  - {on: a, do: names, client: c, prefix: seen/, local: true, expect: {count: 1}}
   - {reconnect: 1}
   - {on: b, do: connect, client: c, endpoints: [2]}
   - {on: b, do: open_session, client: c, session: s, ttl: 60, until: true}

@@ -22,7 +22,11 @@ class QuorateError(Exception):
 
     @property
     def outcome_unknown(self) -> bool:
-        """Whether the call may have made its change, or may still make it. Read the state before you repeat the call."""
+        """Whether the call may have made its change, or may still make it.
+
+        A read does not settle it: a delayed attempt may arrive afterwards. Give a change an ``expected_revision``, and
+        repeat it with the same one, so that only one attempt can succeed.
+        """
         return self._unknown
 
     def _mark_unknown(self) -> Self:
@@ -358,7 +362,10 @@ class LeaseNotFound(Refused):
 
 
 class RequestForgotten(Refused):
-    """A retry came too late for the cluster to tell whether the change was made. Do not retry: read the values."""
+    """A retry came too late for the cluster to tell whether the change was made.
+
+    See :attr:`QuorateError.outcome_unknown` for a safe repetition.
+    """
 
 
 REASONS: Mapping[str, type[Refused]] = {

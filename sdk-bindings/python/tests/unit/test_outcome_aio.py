@@ -100,6 +100,37 @@ async def unanswered_wait_has_unknown_outcome(_: list[str]) -> None:
     assert caught.value.outcome_unknown
 
 
+async def retries_of_a_session_have_an_age(_: list[str]) -> None:
+    with Scripted(CUT, v1.BindNameResponse(), CUT, v1.ResignResponse()) as agent:
+        async with connect(agent, 2) as client:
+            session = Session(client._pool, "1-2.3", "1-2", 600, time.monotonic() + 600)
+            await session.bind("a")
+            await session.election("a", b"").resign()
+            await session.detach()
+    # The field has the same number in all requests.
+    ages = [v1.ResignRequest.FromString(request).HasField("request_age") for request in agent.requests]
+    assert ages == [False, True, False, True]
+
+
+async def forgotten_release_continues_as_a_new_request(_: list[str]) -> None:
+    granted = v1.AcquireLockResponse(token=v1.Token(epoch=1, counter=7))
+    forgotten = (StatusCode.FAILED_PRECONDITION, "REQUEST_FORGOTTEN")
+    with Scripted(granted, forgotten, forgotten, v1.ReleaseLockResponse()) as agent:
+        async with connect(agent, 3) as client:
+            session = Session(client._pool, "1-2.3", "1-2", 600, time.monotonic() + 600)
+            lock = session.lock("a")
+            await lock.acquire()
+            with pytest.raises(errors.RequestForgotten) as caught:
+                await lock.release()
+            assert caught.value.outcome_unknown
+            assert not lock.is_valid()
+            await lock.release()
+            await session.detach()
+    releases = [v1.ReleaseLockRequest.FromString(request) for request in agent.requests[1:]]
+    assert len({release.request_id for release in releases}) == 3
+    assert all(release.token == granted.token for release in releases)
+
+
 @pytest.mark.parametrize(
     "scenario",
     [
@@ -107,6 +138,8 @@ async def unanswered_wait_has_unknown_outcome(_: list[str]) -> None:
         change_without_connection_has_known_outcome,
         age_counts_from_first_uncertain_attempt,
         unanswered_wait_has_unknown_outcome,
+        retries_of_a_session_have_an_age,
+        forgotten_release_continues_as_a_new_request,
     ],
     ids=lambda s: s.__name__,
 )

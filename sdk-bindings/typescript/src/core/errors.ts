@@ -26,7 +26,11 @@ export class QuorateError extends Error {
     return undefined;
   }
 
-  /** Whether the call may have made its change, or may still make it. Read the state before you repeat the call. */
+  /**
+   * Whether the call may have made its change, or may still make it. A read does not settle it: a delayed attempt may
+   * arrive afterwards. Give a change an `expectedRevision`, and repeat it with the same one, so that only one attempt
+   * can succeed.
+   */
   get outcomeUnknown(): boolean {
     return this.#isUnknown;
   }
@@ -350,7 +354,10 @@ export class RevisionCompacted extends Refused {}
 /** The lease has expired, was revoked, never existed, or belongs to another account. Nothing was changed. */
 export class LeaseNotFound extends Refused {}
 
-/** A retry came too late for the cluster to tell whether the change was made. Do not retry: read the values. */
+/**
+ * A retry came too late for the cluster to tell whether the change was made. See {@link QuorateError.outcomeUnknown} for
+ * a safe repetition.
+ */
 export class RequestForgotten extends Refused {}
 
 /** The class for each documented reason. */

@@ -21,7 +21,7 @@ import { type WaitOptions, waiting } from "./pool.js";
 import type { Invoke } from "./stubs.js";
 import type { ValueCondition } from "./value-requests.js";
 import { inTime, LATE } from "./wait.js";
-import { insist, soon, waitedForOthers } from "./withdrawal.js";
+import { insist, isUnanswered, releasing, soon, waitedForOthers } from "./withdrawal.js";
 
 /** How long an agent gets for a request that it only has to receive, in milliseconds. */
 const KNOWN_MS = 300;
@@ -151,18 +151,18 @@ export class Grant {
     await this.end(await this.#enter(false, callTimeoutMs));
   }
 
-  /** Releases a hold, unless that has happened before. If no agent answers, the release continues in the background. */
+  /** Releases a hold, unless that has happened before. Without a definite answer, that continues in the background. */
   async end(hold: Hold): Promise<void> {
     const { queues, pool } = this.#session;
     const { token } = hold;
     if (hold.isEnding || !queues.inside(this.#key).includes(hold)) return;
     this.#keepsPlace = false;
     if (!queues.end(hold)) return;
-    const giveUp = this.#asks.giveUp(token);
+    const giveUp = releasing(() => this.#asks.giveUp(token));
     try {
       await this.#session.ask(giveUp);
     } catch (error) {
-      if (error instanceof NoAnswer) {
+      if (isUnanswered(error)) {
         pool.settings.log.warn(`${this.#key} is not given up yet: ${error.message}`);
         this.#inBackground(hold, insist(this.#session, giveUp));
       } else {
@@ -262,9 +262,10 @@ export class Grant {
 
   /** Leaves the queue, and returns what the answers say about the path. */
   async #leaveQueue(take: Invoke<Granted>): Promise<PathState> {
+    const giveUp = releasing(() => this.#asks.giveUp());
     for (let state: PathState = "taken"; ;) {
       try {
-        await insist(this.#session, this.#asks.giveUp());
+        await insist(this.#session, giveUp);
         return state;
       } catch (error) {
         if (!(error instanceof NameNotHeld)) throw error;

@@ -20,7 +20,7 @@ const PAGE = 1000;
 export interface Freshness {
   /**
    * Whether the response must include every change that any agent has confirmed. Otherwise the answering agent returns
-   * its own state, which may be slightly older; this also works without quorum.
+   * its own state, which may lack such changes; this also works without quorum. Default: `true`.
    */
   readonly latest?: boolean | undefined;
 }
@@ -122,10 +122,10 @@ export class Names extends Service {
   /**
    * The bindings of all paths with a given prefix, sorted by path. Each page is fetched when it is needed.
    *
-   * Each page shows the state at the time of its request, by default that of the answering agent. Use
-   * {@link Names.watch} for one consistent state and all later changes.
+   * Each page shows the state at the time of its request, by default the latest. Use {@link Names.watch} for one
+   * consistent state and all later changes.
    */
-  async *list(prefix = "", { latest = false }: Freshness = {}): AsyncGenerator<v1.Binding, void> {
+  async *list(prefix = "", { latest = true }: Freshness = {}): AsyncGenerator<v1.Binding, void> {
     const of = { prefix, consistency: consistency(latest) };
     const found = pages((page) => this.pool.ask((stubs, how) => stubs.names.listNames({ ...of, ...page }, how)));
     for await (const page of found) yield* page.bindings;
@@ -174,18 +174,20 @@ export class Elections extends Service {
 /** The state of barriers. */
 export class Barriers extends Service {
   /**
-   * Returns the state of a barrier, with the missing participants.
+   * Returns the state of a barrier, with the missing participants, by default the latest.
    *
    * @throws BarrierNotThere - The barrier is empty.
    */
-  async get(path: string): Promise<v1.Barrier> {
-    const answer = await this.pool.ask((stubs, how) => stubs.barriers.getBarrier({ path }, how));
+  async get(path: string, { latest = true }: Freshness = {}): Promise<v1.Barrier> {
+    const request = { path, consistency: consistency(latest) };
+    const answer = await this.pool.ask((stubs, how) => stubs.barriers.getBarrier(request, how));
     return answer.barrier ?? create(v1.BarrierSchema);
   }
 
   /** The barriers whose paths have a given prefix, sorted by path. Each page is fetched when it is needed. */
-  async *list(prefix = ""): AsyncGenerator<v1.Barrier, void> {
-    const found = pages((page) => this.pool.ask((stubs, how) => stubs.barriers.listBarriers({ prefix, ...page }, how)));
+  async *list(prefix = "", { latest = true }: Freshness = {}): AsyncGenerator<v1.Barrier, void> {
+    const of = { prefix, consistency: consistency(latest) };
+    const found = pages((page) => this.pool.ask((stubs, how) => stubs.barriers.listBarriers({ ...of, ...page }, how)));
     for await (const page of found) yield* page.barriers;
   }
 
@@ -198,19 +200,21 @@ export class Barriers extends Service {
 /** The sessions of the cluster. */
 export class Sessions extends Service {
   /**
-   * Returns one session, as the answering agent knows it.
+   * Returns the state of one session, by default the latest.
    *
    * @throws SessionUnknown - This cluster never had such a session.
    * @throws SessionEnded - The session was closed or has expired.
    */
-  async get(sessionId: string): Promise<v1.Session> {
-    const answer = await this.pool.ask((stubs, how) => stubs.sessions.getSession({ sessionId }, how));
+  async get(sessionId: string, { latest = true }: Freshness = {}): Promise<v1.Session> {
+    const request = { sessionId, consistency: consistency(latest) };
+    const answer = await this.pool.ask((stubs, how) => stubs.sessions.getSession(request, how));
     return answer.session ?? create(v1.SessionSchema);
   }
 
   /** The sessions, in the order in which they were opened. Each page is fetched when it is needed. */
-  async *list(): AsyncGenerator<v1.Session, void> {
-    const found = pages((page) => this.pool.ask((stubs, how) => stubs.sessions.listSessions(page, how)));
+  async *list({ latest = true }: Freshness = {}): AsyncGenerator<v1.Session, void> {
+    const of = { consistency: consistency(latest) };
+    const found = pages((page) => this.pool.ask((stubs, how) => stubs.sessions.listSessions({ ...of, ...page }, how)));
     for await (const page of found) yield* page.sessions;
   }
 }

@@ -4,7 +4,8 @@
  * @module
  */
 
-import { AccessDenied, NoAnswer } from "./errors.js";
+import { AccessDenied, NoAnswer, Refused } from "./errors.js";
+import { Failure } from "./failure.js";
 import type { Owner } from "./owner.js";
 import type { Invoke } from "./stubs.js";
 import { inTime, LATE, pause } from "./wait.js";
@@ -14,7 +15,28 @@ export const GRACE_MS = 1000;
 const PAUSE_MS = 500;
 
 /**
- * Repeats a call until an agent answers.
+ * Makes a release that keeps its request until the cluster has forgotten that, and then makes a new one. A new request
+ * cannot end a later grant, because the path stays in the local queue until the release has ended.
+ */
+export function releasing(make: () => Invoke<unknown>): Invoke<unknown> {
+  let invoke = make();
+  return async (stubs, how) => {
+    try {
+      return await invoke(stubs, how);
+    } catch (error) {
+      if (Failure.of(stubs.endpoint, error).answer.reason === "REQUEST_FORGOTTEN") invoke = make();
+      throw error;
+    }
+  };
+}
+
+/** Whether no agent has given a definite answer to a call. */
+export function isUnanswered(error: unknown): error is NoAnswer | Refused {
+  return error instanceof NoAnswer || (error instanceof Refused && error.outcomeUnknown);
+}
+
+/**
+ * Repeats a call until an agent gives a definite answer.
  *
  * @throws Refused - An agent refused the call, or the session is over.
  */
@@ -26,7 +48,7 @@ export function insist<T>(session: Owner, invoke: Invoke<T>): Promise<T> {
       try {
         return await session.pool.call(invoke, { limitMs }, signal);
       } catch (error) {
-        if (!(error instanceof NoAnswer)) throw error;
+        if (!isUnanswered(error)) throw error;
         settings.log.debug(`session ${session.id} cannot give something up yet: ${error.message}`);
       }
       await pause(PAUSE_MS, signal);

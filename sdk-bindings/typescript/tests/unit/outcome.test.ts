@@ -27,6 +27,7 @@ function failing(
     router.service(q.v1.ValueService, { putValue: fail, getValue: fail, renewLease: fail });
     router.service(q.v1.MembershipService, { readmitNode: fail });
     router.service(q.v1.LockService, { acquireLock: fail, releaseLock: () => ({}), getLock: () => ({}) });
+    router.service(q.v1.ElectionService, { campaign: () => ({ token: { epoch: 1n, counter: 7n } }), resign: fail });
     router.service(q.v1.SessionService, {
       openSession: () => ({ session: "1-2.s", sessionId: "1-2", ttl: { seconds: 3600n } }),
       closeSession: () => ({}),
@@ -126,6 +127,24 @@ test("closing the client leaves the outcome of a change unknown", LIMIT, async (
     await assert.rejects(client.values.put("a", ""), { name: "ClientClosed", outcomeUnknown: false });
   };
   await failing([], work, { interceptors: [record] });
+});
+
+test("a forgotten release continues as a new request", LIMIT, async () => {
+  const [requests, record] = recorder(q.v1.ResignRequestSchema);
+  const work = async (client: q.Client) => {
+    await using session = await client.openSession();
+    const election = session.election("a", "");
+    await election.campaign();
+    await assert.rejects(election.resign(), { name: "RequestForgotten", outcomeUnknown: true });
+    assert(!election.isLeader());
+    await election.campaign();
+    const ages = requests.map(({ requestAge }) => requestAge !== undefined);
+    assert.deepEqual(ages.slice(0, 3), [false, true, false]);
+    assert.equal(new Set(requests.map(({ requestId }) => requestId)).size, 3);
+  };
+  const forgotten = error(Code.FailedPrecondition, "REQUEST_FORGOTTEN");
+  const notHeld = error(Code.FailedPrecondition, "NAME_NOT_HELD");
+  await failing([CUT, forgotten, forgotten, notHeld], work, { interceptors: [record] });
 });
 
 test("an acquisition with an unknown outcome is withdrawn", LIMIT, async () => {

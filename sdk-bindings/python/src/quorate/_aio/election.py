@@ -78,8 +78,8 @@ class Election(Grant):
     async def resign(self) -> None:
         """Resigns, or leaves the election. The call is safe to repeat.
 
-        When no agent answers in time, this raises, and the call continues in the background. Call it again to wait for
-        that.
+        When no agent answers in time, or the outcome is unknown, this raises, and the call continues in the background.
+        Call it again to wait for that.
 
         Raises:
             NameNotHeld: The session neither leads nor is a candidate, or another election object of the session is.

@@ -9,10 +9,19 @@ from quorate._aio import io
 from quorate._aio.local_queue import Hold
 from quorate._aio.owner import Owner
 from quorate._aio.pool import Stubs
-from quorate._aio.waiting import GRACE, Ask, Withdrawal, wait_for_others
+from quorate._aio.waiting import GRACE, Ask, Release, Withdrawal, wait_for_others
 from quorate._core.failure import is_answer, refusal
 from quorate._core.messages import Token
-from quorate.errors import AccessDenied, BadKey, DeadlineExceeded, NameNotHeld, NotGranted, QuorateError, SessionError
+from quorate.errors import (
+    AccessDenied,
+    BadKey,
+    DeadlineExceeded,
+    NameNotHeld,
+    NotGranted,
+    QuorateError,
+    RequestForgotten,
+    SessionError,
+)
 
 
 class Granted(Protocol):
@@ -143,7 +152,7 @@ class Grant:
         return token
 
     def _withdraw(self, hold: Hold, again: Ask) -> Withdrawal:
-        self._given_up = Withdrawal(self._session, hold, self._release(None), again)
+        self._given_up = Withdrawal(self._session, hold, Release(lambda: self._release(None)), again)
         return self._given_up
 
     async def _give_up(self) -> None:
@@ -189,15 +198,15 @@ class Grant:
         await self._end(hold)
 
     async def _end(self, hold: Hold) -> None:
-        """Releases a hold. When no agent answers, the release continues in the background."""
+        """Releases a hold. Without a definite answer, the release continues in the background."""
         token = hold.token
         if not self._session._queues.end(hold):
             return
-        ask = self._release(token)
+        ask = Release(lambda: self._release(token))
         try:
             await self._session._pool.ask(lambda stubs, timeout: ask(stubs, timeout or 0.0))
         except io.Abandoned as error:
-            if is_answer(error):
+            if is_answer(error) and not isinstance(error, RequestForgotten):
                 self._session._queues.leave(hold)
                 raise
             self._given_up = Withdrawal(self._session, hold, ask)

@@ -33,7 +33,7 @@ class Values(Service):
         Args:
             path: The path.
             latest: Whether the response must include every change that any agent has confirmed. Otherwise the answering
-                agent returns its own state, which may be slightly older.
+                agent returns its own state, which may lack such changes.
             revision: Reads at this revision; 0 for the current one.
 
         Raises:

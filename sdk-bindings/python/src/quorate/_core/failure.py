@@ -78,6 +78,11 @@ class Failure:
         return self.answer.reason == "STALE"
 
     @property
+    def is_forgotten(self) -> bool:
+        """Whether the cluster no longer knows the outcome of the request, and will not execute it."""
+        return self.answer.reason == "REQUEST_FORGOTTEN"
+
+    @property
     def is_cut(self) -> bool:
         """Whether the error may be that of a lost connection. Proxies end idle calls with any of these codes."""
         return self.answer.code in _CUT and self.answer.reason is None and not self.answer.message.startswith(_CODEC)

@@ -300,13 +300,13 @@ class Names(Service):
         Args:
             path: The path.
             latest: Whether the response must include every change that any agent has confirmed. Otherwise the answering
-                agent returns its own state, which may be slightly older; this also works without quorum.
+                agent returns its own state, which may lack such changes; this also works without quorum.
         """
         request = v1.GetNameRequest(path=a_text("path", path), consistency=consistency(latest))
         answer = self._pool.ask(lambda stubs, timeout: stubs.names.GetName(request, timeout=timeout))
         return answer.bindings
 
-    def list(self, prefix: str = "", *, latest: bool = False) -> Iterator[v1.Binding]:
+    def list(self, prefix: str = "", *, latest: bool = True) -> Iterator[v1.Binding]:
         """The bindings of all paths with a given prefix, sorted by path. Each page is fetched when it is needed.
 
         Each page shows the state at the time of its request. Use :meth:`watch` for one consistent state and all later
@@ -375,21 +375,23 @@ class Elections(Service):
 class Barriers(Service):
     """The state of barriers."""
 
-    def get(self, path: str) -> v1.Barrier:
-        """Returns the state of a barrier, with the missing participants.
+    def get(self, path: str, *, latest: bool = True) -> v1.Barrier:
+        """Returns the state of a barrier, with the missing participants. ``latest`` is as for :meth:`Names.get`.
 
         Raises:
             BarrierNotThere: The barrier is empty.
         """
-        request = v1.GetBarrierRequest(path=a_text("path", path))
+        request = v1.GetBarrierRequest(path=a_text("path", path), consistency=consistency(latest))
         answer = self._pool.ask(lambda stubs, timeout: stubs.barriers.GetBarrier(request, timeout=timeout))
         return answer.barrier
 
-    def list(self, prefix: str = "") -> Iterator[v1.Barrier]:
+    def list(self, prefix: str = "", *, latest: bool = True) -> Iterator[v1.Barrier]:
         """The barriers whose paths have a given prefix, sorted by path. Each page is fetched when it is needed."""
 
         def ask(token: str) -> v1.ListBarriersResponse:
-            request = v1.ListBarriersRequest(prefix=a_text("prefix", prefix), page_size=PAGE, page_token=token)
+            request = v1.ListBarriersRequest(
+                prefix=a_text("prefix", prefix), consistency=consistency(latest), page_size=PAGE, page_token=token
+            )
             return self._pool.ask(lambda stubs, timeout: stubs.barriers.ListBarriers(request, timeout=timeout))
 
         for page in self._pages(ask):
@@ -409,22 +411,22 @@ class Barriers(Service):
 class Sessions(Service):
     """The sessions of the cluster."""
 
-    def get(self, session_id: str) -> v1.Session:
-        """Returns one session, as the answering agent knows it.
+    def get(self, session_id: str, *, latest: bool = True) -> v1.Session:
+        """Returns one session. ``latest`` is as for :meth:`Names.get`.
 
         Raises:
             SessionUnknown: This cluster never had such a session.
             SessionEnded: The session was closed or has expired.
         """
-        request = v1.GetSessionRequest(session_id=a_text("session_id", session_id))
+        request = v1.GetSessionRequest(session_id=a_text("session_id", session_id), consistency=consistency(latest))
         answer = self._pool.ask(lambda stubs, timeout: stubs.sessions.GetSession(request, timeout=timeout))
         return answer.session
 
-    def list(self) -> Iterator[v1.Session]:
+    def list(self, *, latest: bool = True) -> Iterator[v1.Session]:
         """The sessions, in the order in which they were opened. Each page is fetched when it is needed."""
 
         def ask(token: str) -> v1.ListSessionsResponse:
-            request = v1.ListSessionsRequest(page_size=PAGE, page_token=token)
+            request = v1.ListSessionsRequest(consistency=consistency(latest), page_size=PAGE, page_token=token)
             return self._pool.ask(lambda stubs, timeout: stubs.sessions.ListSessions(request, timeout=timeout))
 
         for page in self._pages(ask):

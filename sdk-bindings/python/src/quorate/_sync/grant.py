@@ -12,8 +12,17 @@ from quorate._sync import io
 from quorate._sync.local_queue import Hold
 from quorate._sync.owner import Owner
 from quorate._sync.pool import Stubs
-from quorate._sync.waiting import GRACE, Ask, Withdrawal, wait_for_others
-from quorate.errors import AccessDenied, BadKey, DeadlineExceeded, NameNotHeld, NotGranted, QuorateError, SessionError
+from quorate._sync.waiting import GRACE, Ask, Release, Withdrawal, wait_for_others
+from quorate.errors import (
+    AccessDenied,
+    BadKey,
+    DeadlineExceeded,
+    NameNotHeld,
+    NotGranted,
+    QuorateError,
+    RequestForgotten,
+    SessionError,
+)
 
 
 class Granted(Protocol):
@@ -144,7 +153,7 @@ class Grant:
         return token
 
     def _withdraw(self, hold: Hold, again: Ask) -> Withdrawal:
-        self._given_up = Withdrawal(self._session, hold, self._release(None), again)
+        self._given_up = Withdrawal(self._session, hold, Release(lambda: self._release(None)), again)
         return self._given_up
 
     def _give_up(self) -> None:
@@ -190,15 +199,15 @@ class Grant:
         self._end(hold)
 
     def _end(self, hold: Hold) -> None:
-        """Releases a hold. When no agent answers, the release continues in the background."""
+        """Releases a hold. Without a definite answer, the release continues in the background."""
         token = hold.token
         if not self._session._queues.end(hold):
             return
-        ask = self._release(token)
+        ask = Release(lambda: self._release(token))
         try:
             self._session._pool.ask(lambda stubs, timeout: ask(stubs, timeout or 0.0))
         except io.Abandoned as error:
-            if is_answer(error):
+            if is_answer(error) and not isinstance(error, RequestForgotten):
                 self._session._queues.leave(hold)
                 raise
             self._given_up = Withdrawal(self._session, hold, ask)

@@ -67,8 +67,8 @@ class Lock(Grant):
     def release(self) -> None:
         """Releases the lock, or leaves the queue. The call is safe to repeat.
 
-        When no agent answers in time, this raises, and the release continues in the background. Call it again to wait for
-        that.
+        When no agent answers in time, or the outcome is unknown, this raises, and the release continues in the background.
+        Call it again to wait for that.
 
         Raises:
             NameNotHeld: The session does not hold the lock, or another lock object of the session holds it.

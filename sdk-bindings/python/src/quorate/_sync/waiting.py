@@ -6,7 +6,7 @@ from contextlib import suppress
 
 import grpc
 
-from quorate._core.failure import is_answer
+from quorate._core.failure import Failure, is_answer
 from quorate._core.log import LOG
 from quorate._core.rotation import Rotation
 from quorate._core.transport import Fallback
@@ -24,6 +24,25 @@ GRACE = 1.0
 _FIRST_ATTEMPT, _LAST_ATTEMPT = 0.5, 2.0
 _LEAST = 0.1
 """Shortest timeout of a call in seconds, so that a free lock is granted even with a timeout of 0."""
+
+
+class Release:
+    """A call that releases a grant. It keeps its request until the cluster has forgotten that, and then makes a new one.
+
+    A new request cannot end a later grant, because the path stays in the local queue until the release has ended.
+    """
+
+    def __init__(self, make: Callable[[], Ask]) -> None:
+        self._make = make
+        self._ask = make()
+
+    def __call__(self, stubs: Stubs, timeout: float) -> object:
+        try:
+            return self._ask(stubs, timeout)
+        except grpc.RpcError as error:
+            if Failure(stubs.endpoint, error).is_forgotten:
+                self._ask = self._make()
+            raise
 
 
 class Withdrawal:
@@ -87,7 +106,7 @@ class Withdrawal:
         except grpc.RpcError as error:
             failure = self._retry.failure(pool.options.endpoints[index], error)
             LOG.debug("cannot release %s yet: %s", self._hold.key[1], failure.tried())
-            if not failure.is_final:
+            if not failure.is_final or failure.is_forgotten:
                 self._hold.unanswered = True
                 return False
             self.refused = failure.refused()

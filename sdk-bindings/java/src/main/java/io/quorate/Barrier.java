@@ -208,14 +208,17 @@ public final class Barrier {
      * @return completes with the generation
      */
     public CompletableFuture<Long> abortAsync(String reason) {
-        AbortBarrierRequest request = AbortBarrierRequest.newBuilder()
+        AbortBarrierRequest.Builder request = AbortBarrierRequest.newBuilder()
                 .setSession(session.token())
                 .setPath(path)
                 .setReason(reason)
-                .setRequestId(Session.requestId())
-                .build();
+                .setRequestId(Session.requestId());
         return Futures.outward(
-                session.pool().ask(stubs -> stubs.barriers().abortBarrier(request)), answer -> answer.getGeneration());
+                session.pool().ask(stubs -> {
+                    stubs.requestAge().ifPresent(request::setRequestAge);
+                    return stubs.barriers().abortBarrier(request.build());
+                }),
+                answer -> answer.getGeneration());
     }
 
     /** Changes the request id after an answer. Without an answer, the next call repeats the same request. */

@@ -1,6 +1,7 @@
 package io.quorate;
 
 import io.quorate.v1.BarrierServiceGrpc;
+import io.quorate.v1.Consistency;
 import io.quorate.v1.GetBarrierRequest;
 import io.quorate.v1.ListBarriersRequest;
 import io.quorate.v1.ListBarriersResponse;
@@ -18,7 +19,7 @@ public final class Barriers {
     }
 
     /**
-     * Returns the state of a barrier, with the missing participants.
+     * Returns the latest state of a barrier, with the missing participants.
      *
      * @param path the barrier
      * @return the state
@@ -29,13 +30,38 @@ public final class Barriers {
     }
 
     /**
-     * As {@link #get}, without blocking.
+     * As {@link #get(String)}, without blocking.
      *
      * @param path the barrier
      * @return completes with the state
      */
     public CompletableFuture<io.quorate.v1.Barrier> getAsync(String path) {
-        GetBarrierRequest request = GetBarrierRequest.newBuilder().setPath(path).build();
+        return getAsync(path, Consistency.CONSISTENCY_LATEST);
+    }
+
+    /**
+     * As {@link #get(String)}, with a consistency.
+     *
+     * @param path the barrier
+     * @param consistency whether the response must be the latest state, or that of the answering agent
+     * @return the state
+     */
+    public io.quorate.v1.Barrier get(String path, Consistency consistency) {
+        return Futures.await(getAsync(path, consistency));
+    }
+
+    /**
+     * As {@link #get(String, Consistency)}, without blocking.
+     *
+     * @param path the barrier
+     * @param consistency whether the response must be the latest state, or that of the answering agent
+     * @return completes with the state
+     */
+    public CompletableFuture<io.quorate.v1.Barrier> getAsync(String path, Consistency consistency) {
+        GetBarrierRequest request = GetBarrierRequest.newBuilder()
+                .setPath(path)
+                .setConsistency(consistency)
+                .build();
         return Futures.outward(pool.ask(stubs -> stubs.barriers().getBarrier(request)), answer -> answer.getBarrier());
     }
 
@@ -46,15 +72,27 @@ public final class Barriers {
      * @return the barriers; each page is fetched when it is needed, which blocks
      */
     public Stream<io.quorate.v1.Barrier> list(String prefix) {
+        return list(prefix, Consistency.CONSISTENCY_LATEST);
+    }
+
+    /**
+     * As {@link #list(String)}, with a consistency.
+     *
+     * @param prefix prefix of the paths; empty for all
+     * @param consistency whether the response must be the latest state, or that of the answering agent
+     * @return the barriers; each page is fetched when it is needed, which blocks
+     */
+    public Stream<io.quorate.v1.Barrier> list(String prefix, Consistency consistency) {
         return Pages.stream(
-                token -> page(prefix, token),
+                token -> page(prefix, consistency, token),
                 ListBarriersResponse::getBarriersList,
                 ListBarriersResponse::getNextPageToken);
     }
 
-    private ListBarriersResponse page(String prefix, String token) {
+    private ListBarriersResponse page(String prefix, Consistency consistency, String token) {
         ListBarriersRequest request = ListBarriersRequest.newBuilder()
                 .setPrefix(prefix)
+                .setConsistency(consistency)
                 .setPageSize(Pages.SIZE)
                 .setPageToken(token)
                 .build();

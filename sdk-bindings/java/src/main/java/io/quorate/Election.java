@@ -124,16 +124,20 @@ public final class Election implements AutoCloseable {
      * @return completes when the call is done
      */
     public CompletableFuture<Void> proclaimAsync(ByteString newValue) {
-        ProclaimRequest request = ProclaimRequest.newBuilder()
+        ProclaimRequest.Builder request = ProclaimRequest.newBuilder()
                 .setSession(session.token())
                 .setPath(path)
                 .setValue(newValue)
-                .setRequestId(Session.requestId())
-                .build();
-        return Futures.outward(session.pool().ask(stubs -> stubs.elections().proclaim(request)), answer -> {
-            value = newValue;
-            return null;
-        });
+                .setRequestId(Session.requestId());
+        return Futures.outward(
+                session.pool().ask(stubs -> {
+                    stubs.requestAge().ifPresent(request::setRequestAge);
+                    return stubs.elections().proclaim(request.build());
+                }),
+                answer -> {
+                    value = newValue;
+                    return null;
+                });
     }
 
     /**
@@ -161,12 +165,14 @@ public final class Election implements AutoCloseable {
     }
 
     private Place.Request<ResignResponse> departure() {
-        ResignRequest request = ResignRequest.newBuilder()
+        ResignRequest.Builder request = ResignRequest.newBuilder()
                 .setSession(session.token())
                 .setPath(path)
-                .setRequestId(Session.requestId())
-                .build();
-        return stubs -> stubs.elections().resign(request);
+                .setRequestId(Session.requestId());
+        return stubs -> {
+            stubs.requestAge().ifPresentOrElse(request::setRequestAge, request::clearRequestAge);
+            return stubs.elections().resign(request.build());
+        };
     }
 
     private static Token won(CampaignResponse answer) {

@@ -224,7 +224,10 @@ public final class Lock implements AutoCloseable {
                 .setPath(path())
                 .setRequestId(Session.requestId());
         token.map(Token::toProto).ifPresent(request::setToken);
-        return stubs -> stubs.locks().releaseLock(request.build());
+        return stubs -> {
+            stubs.requestAge().ifPresentOrElse(request::setRequestAge, request::clearRequestAge);
+            return stubs.locks().releaseLock(request.build());
+        };
     }
 
     private static Token granted(AcquireLockResponse answer) {

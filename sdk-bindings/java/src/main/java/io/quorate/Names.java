@@ -36,7 +36,7 @@ public final class Names {
      *
      * @param path the path
      * @param consistency whether the response must be the latest state; with {@code CONSISTENCY_LOCAL}, the answering
-     *     agent returns its own state, which may be slightly older and also works without quorum
+     *     agent returns its own state, which may lack confirmed changes and also works without quorum
      * @return the bindings: none if the path is free, several if it is shared
      */
     public List<Binding> get(String path, Consistency consistency) {
@@ -59,7 +59,7 @@ public final class Names {
     }
 
     /**
-     * The bindings of all paths with a given prefix, sorted by path, as the answering agent has them.
+     * The bindings of all paths with a given prefix, sorted by path, in their latest state.
      *
      * <p>Each page shows the state at the time of its request. Use {@link #watch(String)} for one consistent state and
      * all later changes.
@@ -68,7 +68,7 @@ public final class Names {
      * @return the bindings; each page is fetched when it is needed, which blocks
      */
     public Stream<Binding> list(String prefix) {
-        return list(prefix, Consistency.CONSISTENCY_LOCAL);
+        return list(prefix, Consistency.CONSISTENCY_LATEST);
     }
 
     /**

@@ -9,6 +9,7 @@ import io.quorate.QuorateException.NameDelayed;
 import io.quorate.QuorateException.NameHeld;
 import io.quorate.QuorateException.NotGranted;
 import io.quorate.QuorateException.Refused;
+import io.quorate.QuorateException.RequestForgotten;
 import io.quorate.QuorateException.Tried;
 import io.quorate.v1.ValueCondition;
 import java.time.Duration;
@@ -200,26 +201,34 @@ final class Place {
                 result.completeExceptionally(Refused.notHeld(key.path()));
             } else {
                 // Another object of the session may hold the grant, or the session had it before it was resumed here.
-                depart(context, departure.apply(token), queues.leaveAll(key), result);
+                depart(context, token, queues.leaveAll(key), result);
             }
         } else if (!mine.hasBegun()) {
             queues.drop(mine);
             result.complete(null);
         } else {
             queues.leave(mine)
-                    .ifPresentOrElse(
-                            left -> depart(context, departure.apply(token), left, result), () -> result.complete(null));
+                    .ifPresentOrElse(left -> depart(context, token, left, result), () -> result.complete(null));
         }
     }
 
-    /** The user gets the result of the first attempt. If no agent answers, the release continues in the background. */
+    /** The user gets the result of the first attempt. Without a definite answer, the release continues. */
+    private void depart(
+            Executor context, Optional<Token> token, CompletableFuture<Void> left, CompletableFuture<Void> result) {
+        depart(context, departure.apply(token), token, left, result);
+    }
+
     private <R> void depart(
-            Executor context, Request<R> request, CompletableFuture<Void> left, CompletableFuture<Void> result) {
+            Executor context,
+            Request<R> request,
+            Optional<Token> token,
+            CompletableFuture<Void> left,
+            CompletableFuture<Void> result) {
         pool.ask(Pool.inContext(context, request)).whenComplete((answer, error) -> {
-            if (error == null || error instanceof Closed || isFinal(error)) {
+            if (error == null || error instanceof Closed || (isFinal(error) && !(error instanceof RequestForgotten))) {
                 left.complete(null);
             } else {
-                session.untilOver(pool.insist(request)).whenComplete((done, over) -> left.complete(null));
+                insist(request, token).thenRun(() -> left.complete(null));
             }
             if (error == null) {
                 result.complete(null);
@@ -227,6 +236,20 @@ final class Place {
                 result.completeExceptionally(error);
             }
         });
+    }
+
+    /**
+     * Repeats a release until an agent answers. If the cluster has forgotten its request, a new one takes its place.
+     * That cannot end a later grant, because the path stays in the local queue until the release has ended.
+     *
+     * @return completes with whether the session had a grant or a place
+     */
+    private CompletableFuture<Boolean> insist(Request<?> request, Optional<Token> token) {
+        return session.untilOver(pool.insist(request))
+                .handle((answer, error) -> error instanceof RequestForgotten
+                        ? insist(departure.apply(token), token)
+                        : CompletableFuture.completedFuture(error == null))
+                .thenCompose(next -> next);
     }
 
     private void forget() {
@@ -424,16 +447,12 @@ final class Place {
                 return CompletableFuture.completedFuture(false);
             }
             Request<?> request = departure.apply(Optional.empty());
-            CompletableFuture<Boolean> left = departed(request)
+            CompletableFuture<Boolean> left = insist(request, Optional.empty())
                     .thenCompose(had -> had || queues.refusal().isPresent()
                             ? CompletableFuture.completedFuture(had)
                             : again(request));
             left.thenAccept(had -> last.get().complete(null));
             return left;
-        }
-
-        private CompletableFuture<Boolean> departed(Request<?> request) {
-            return session.untilOver(pool.insist(request)).handle((answer, error) -> error == null);
         }
 
         /**
@@ -453,7 +472,7 @@ final class Place {
                         if (error == null && passes && result.complete(answer)) {
                             return CompletableFuture.completedFuture(false);
                         }
-                        return departed(leave).thenApply(had -> false);
+                        return insist(leave, Optional.empty()).thenApply(had -> false);
                     })
                     .thenCompose(next -> next);
         }

@@ -222,9 +222,13 @@ final class Pool {
         return new Call<>(this, plan, inContext(invoke), true).start();
     }
 
-    /** Makes a call that is safe to repeat, and repeats it until an agent accepts or refuses it. */
+    /**
+     * Repeats a release until an agent accepts or refuses it. Its attempts have no age: the cluster must execute it
+     * however late it comes, and then knows its id, so that an attempt that is delayed has no effect.
+     */
     <T> CompletableFuture<T> insist(Function<Stubs, ListenableFuture<T>> invoke) {
-        return new Call<>(this, new Plan(options, preferred, INSIST), invoke, false).start();
+        Plan plan = new Plan(options, preferred, INSIST);
+        return new Call<T>(this, plan, stubs -> invoke.apply(stubs.withoutAge()), false).start();
     }
 
     /** Closes all connections, and ends all calls. Returns when all threads have ended. */

@@ -36,7 +36,8 @@ public class QuorateException extends RuntimeException {
 
     /**
      * Returns whether the call may have made its change, or may still make it. This is so when any attempt was sent and
-     * got no definite answer. Read the state before you repeat such a call.
+     * got no definite answer. A read does not settle it: a delayed attempt may arrive afterwards. Give a change a
+     * condition on the revision, and repeat it with the same condition, so that only one attempt can succeed.
      *
      * @return whether the outcome of the call is unknown
      */
@@ -635,7 +636,10 @@ public class QuorateException extends RuntimeException {
         }
     }
 
-    /** A retry came too late for the cluster to recognize it. The change may have been made. Read the values. */
+    /**
+     * A retry came too late for the cluster to recognize it. The change may have been made. See
+     * {@link QuorateException#isOutcomeUnknown} for a safe repetition.
+     */
     public static final class RequestForgotten extends Refused {
         private RequestForgotten(Answer answer) {
             super(answer);

@@ -266,7 +266,12 @@ public final class Session implements AutoCloseable {
                 .setShared(options.shared())
                 .setRequestId(requestId());
         options.expectedRevision().ifPresent(request::setExpectedRevision);
-        return Futures.outward(pool.ask(stubs -> stubs.names().bindName(request.build())), answer -> answer);
+        return Futures.outward(
+                pool.ask(stubs -> {
+                    stubs.requestAge().ifPresent(request::setRequestAge);
+                    return stubs.names().bindName(request.build());
+                }),
+                answer -> answer);
     }
 
     /**
@@ -303,7 +308,12 @@ public final class Session implements AutoCloseable {
         UnbindNameRequest.Builder request =
                 UnbindNameRequest.newBuilder().setSession(token).setPath(path).setRequestId(requestId());
         expectedRevision.ifPresent(request::setExpectedRevision);
-        return Futures.outward(pool.ask(stubs -> stubs.names().unbindName(request.build())), answer -> null);
+        return Futures.outward(
+                pool.ask(stubs -> {
+                    stubs.requestAge().ifPresent(request::setRequestAge);
+                    return stubs.names().unbindName(request.build());
+                }),
+                answer -> null);
     }
 
     /**

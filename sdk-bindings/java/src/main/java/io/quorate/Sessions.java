@@ -1,5 +1,6 @@
 package io.quorate;
 
+import io.quorate.v1.Consistency;
 import io.quorate.v1.GetSessionRequest;
 import io.quorate.v1.ListSessionsRequest;
 import io.quorate.v1.ListSessionsResponse;
@@ -15,7 +16,7 @@ public final class Sessions {
     }
 
     /**
-     * Returns one session, as the answering agent knows it.
+     * Returns the latest state of one session.
      *
      * @param id the id of the session
      * @return the session
@@ -27,14 +28,38 @@ public final class Sessions {
     }
 
     /**
-     * As {@link #get}, without blocking.
+     * As {@link #get(String)}, without blocking.
      *
      * @param id the id of the session
      * @return completes with the session
      */
     public CompletableFuture<io.quorate.v1.Session> getAsync(String id) {
-        GetSessionRequest request =
-                GetSessionRequest.newBuilder().setSessionId(id).build();
+        return getAsync(id, Consistency.CONSISTENCY_LATEST);
+    }
+
+    /**
+     * As {@link #get(String)}, with a consistency.
+     *
+     * @param id the id of the session
+     * @param consistency whether the response must be the latest state, or that of the answering agent
+     * @return the session
+     */
+    public io.quorate.v1.Session get(String id, Consistency consistency) {
+        return Futures.await(getAsync(id, consistency));
+    }
+
+    /**
+     * As {@link #get(String, Consistency)}, without blocking.
+     *
+     * @param id the id of the session
+     * @param consistency whether the response must be the latest state, or that of the answering agent
+     * @return completes with the session
+     */
+    public CompletableFuture<io.quorate.v1.Session> getAsync(String id, Consistency consistency) {
+        GetSessionRequest request = GetSessionRequest.newBuilder()
+                .setSessionId(id)
+                .setConsistency(consistency)
+                .build();
         return Futures.outward(pool.ask(stubs -> stubs.sessions().getSession(request)), answer -> answer.getSession());
     }
 
@@ -44,11 +69,25 @@ public final class Sessions {
      * @return the sessions; each page is fetched when it is needed, which blocks
      */
     public Stream<io.quorate.v1.Session> list() {
-        return Pages.stream(this::page, ListSessionsResponse::getSessionsList, ListSessionsResponse::getNextPageToken);
+        return list(Consistency.CONSISTENCY_LATEST);
     }
 
-    private ListSessionsResponse page(String token) {
+    /**
+     * As {@link #list()}, with a consistency.
+     *
+     * @param consistency whether the response must be the latest state, or that of the answering agent
+     * @return the sessions; each page is fetched when it is needed, which blocks
+     */
+    public Stream<io.quorate.v1.Session> list(Consistency consistency) {
+        return Pages.stream(
+                token -> page(consistency, token),
+                ListSessionsResponse::getSessionsList,
+                ListSessionsResponse::getNextPageToken);
+    }
+
+    private ListSessionsResponse page(Consistency consistency, String token) {
         ListSessionsRequest request = ListSessionsRequest.newBuilder()
+                .setConsistency(consistency)
                 .setPageSize(Pages.SIZE)
                 .setPageToken(token)
                 .build();

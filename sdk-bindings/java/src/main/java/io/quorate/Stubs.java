@@ -69,6 +69,11 @@ public final class Stubs {
         return requestAge;
     }
 
+    /** The same stubs, for requests without an age. */
+    Stubs withoutAge() {
+        return new Stubs(endpoint, channel, Plan.ENDLESS);
+    }
+
     /** {@return the endpoint, as {@code host:port}} */
     public String endpoint() {
         return endpoint;

@@ -40,13 +40,31 @@ public final class Values {
     private static final Duration MOST_MARGIN = Duration.ofMinutes(1);
 
     private final Pool pool;
+    private final Consistency consistency;
 
     Values(Pool pool) {
+        this(pool, Consistency.CONSISTENCY_LATEST);
+    }
+
+    private Values(Pool pool, Consistency consistency) {
         this.pool = pool;
+        this.consistency = consistency;
     }
 
     /**
-     * Returns one value, with every change that any agent has confirmed.
+     * Returns the same values with another consistency for {@code get}, {@code list}, {@code listPaths} and
+     * {@code count}. By default, these have every change that any agent has confirmed.
+     *
+     * @param wanted with {@code CONSISTENCY_LOCAL}, the answering agent reads its own copy, which may lack confirmed
+     *     changes; at a voter this also works without quorum
+     * @return the values; this object stays as it is
+     */
+    public Values withConsistency(Consistency wanted) {
+        return new Values(pool, Objects.requireNonNull(wanted, "consistency must not be null"));
+    }
+
+    /**
+     * Returns one value, by default with every change that any agent has confirmed.
      *
      * @param path the path of the value
      * @return the value with its revisions; empty if it does not exist
@@ -87,7 +105,7 @@ public final class Values {
     public CompletableFuture<Optional<Value>> getAsync(String path, long revision) {
         GetValueRequest request = GetValueRequest.newBuilder()
                 .setPath(path)
-                .setConsistency(Consistency.CONSISTENCY_LATEST)
+                .setConsistency(consistency)
                 .setRevision(revision)
                 .build();
         return Futures.outward(
@@ -371,7 +389,7 @@ public final class Values {
                 .setStartPath(range.start())
                 .setEndPath(range.end())
                 .setRevision(revision)
-                .setConsistency(Consistency.CONSISTENCY_LATEST)
+                .setConsistency(consistency)
                 .setPathsOnly(pathsOnly)
                 .setPageSize(Pages.SIZE);
         return Pages.stream(
@@ -409,7 +427,7 @@ public final class Values {
                 .setStartPath(range.start())
                 .setEndPath(range.end())
                 .setRevision(revision)
-                .setConsistency(Consistency.CONSISTENCY_LATEST)
+                .setConsistency(consistency)
                 .build();
         return Futures.outward(pool.ask(stubs -> stubs.values().countValues(request)), answer -> answer.getCount());
     }

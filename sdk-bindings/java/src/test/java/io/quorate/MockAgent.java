@@ -23,6 +23,7 @@ import io.quorate.v1.MembershipServiceGrpc;
 import io.quorate.v1.NameServiceGrpc;
 import io.quorate.v1.OpenSessionResponse;
 import io.quorate.v1.QuorumServiceGrpc;
+import io.quorate.v1.ReleaseLockRequest;
 import io.quorate.v1.ReleaseLockResponse;
 import io.quorate.v1.ResponseHeader;
 import io.quorate.v1.SessionServiceGrpc;
@@ -52,7 +53,10 @@ final class MockAgent implements AutoCloseable {
     final Queue<Status.Code> cuts = new ConcurrentLinkedQueue<>();
     /** Codes with which the next streams of keepalives are cut, each after one answer. */
     final Queue<Status.Code> keepAliveCuts = new ConcurrentLinkedQueue<>();
+    /** Errors with which the next releases fail. */
+    final Queue<StatusException> releaseErrors = new ConcurrentLinkedQueue<>();
 
+    final List<ReleaseLockRequest> releases = new CopyOnWriteArrayList<>();
     final Set<String> requestIds = ConcurrentHashMap.newKeySet();
     final AtomicInteger probes = new AtomicInteger();
     final AtomicInteger keepAlives = new AtomicInteger();
@@ -73,7 +77,13 @@ final class MockAgent implements AutoCloseable {
         serve(LockServiceGrpc.getAcquireLockMethod(), this::acquire);
         serve(LockServiceGrpc.getReleaseLockMethod(), (request, call) -> {
             calls.add("release");
-            call.answer(ReleaseLockResponse.getDefaultInstance());
+            releases.add(request);
+            StatusException error = releaseErrors.poll();
+            if (error == null) {
+                call.answer(ReleaseLockResponse.getDefaultInstance());
+            } else {
+                call.inner.close(error.getStatus(), error.getTrailers() == null ? new Metadata() : error.getTrailers());
+            }
         });
         NettyServerBuilder builder = NettyServerBuilder.forAddress(new InetSocketAddress("127.0.0.1", 0));
         services.values().forEach(service -> builder.addService(service.build()));

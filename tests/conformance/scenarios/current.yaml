@@ -1,0 +1,34 @@
+about: A plain read at another agent has each confirmed change; without quorum it fails, and a local read is answered
+steps:
+  - {on: a, do: connect, client: writer, endpoints: [1]}
+  - {on: a, do: connect, client: second, endpoints: [2]}
+  - {on: a, do: connect, client: third, endpoints: [3]}
+  - {on: a, do: open_session, client: writer, session: s, ttl: 120}
+  - {on: a, do: put, client: writer, path: current/a, value: "1"}
+  - {on: a, do: value, client: second, path: current/a, expect: {value: "1"}}
+  - {on: a, do: put, client: writer, path: current/b, value: "2"}
+  - {on: a, do: values, client: third, prefix: current/, expect: {count: 2}}
+  - {on: a, do: put, client: third, path: current/c, value: "3"}
+  - {on: a, do: count, client: writer, prefix: current/, expect: {count: 3}}
+  - {on: a, do: bind, session: s, path: bound/a, value: "1"}
+  - {on: a, do: names, client: second, prefix: bound/, expect: {count: 1}}
+  - {on: a, do: bind, session: s, path: bound/b, value: "2"}
+  - {on: a, do: names, client: third, prefix: bound/, expect: {count: 2}}
+  - {on: a, do: unbind, session: s, path: bound/a}
+  - {on: a, do: name, client: second, path: bound/a, expect: {bindings: []}}
+  - {on: a, do: campaign, session: s, path: election, value: a}
+  - {on: a, do: leader, client: third, path: election, expect: {value: a}}
+  - {on: a, do: enter, session: s, path: gate, count: 1, stays_open: true}
+  - {on: a, do: barrier, client: second, path: gate}
+  - {on: a, do: connect, client: brief, endpoints: [1], call_timeout: 1}
+  - {freeze: 2}
+  - {freeze: 3}
+  - {on: a, do: quorum, client: writer, until: true, expect: {has: false}}
+  - {on: a, do: value, client: brief, path: current/a, fails: {kind: {not: other}, outcome_unknown: false}}
+  - {on: a, do: names, client: brief, prefix: bound/, fails: {kind: {not: other}, outcome_unknown: false}}
+  - {on: a, do: barrier, client: brief, path: gate, fails: {kind: {not: other}, outcome_unknown: false}}
+  - {on: a, do: value, client: writer, path: current/a, local: true, expect: {value: "1"}}
+  - {on: a, do: names, client: writer, prefix: bound/, local: true, expect: {count: 1}}
+  - {on: a, do: barrier, client: writer, path: gate, local: true}
+  - {thaw: 2}
+  - {thaw: 3}
