@@ -13,12 +13,17 @@ mod free_space;
 mod health;
 mod listeners;
 mod lost_files;
+mod lost_writes;
 mod peer_addresses;
 mod signals;
 mod socket;
 mod starts;
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use futures_util::{
     FutureExt, TryFutureExt,
@@ -97,6 +102,7 @@ pub struct Agent {
     api: JoinHandle<Result<(), String>>,
     http: JoinHandle<()>,
     leave_timeout: Duration,
+    contradiction: Arc<OnceLock<u64>>,
     _socket: Option<socket::SocketFile>,
 }
 
@@ -120,6 +126,7 @@ impl Agent {
         let folder::OpenedFolder { store, identity, durable, consensus: consensus_handle, damage } =
             folder::open(config, runtimes.consensus, &problems).await?;
         let (starts, store) = (store.start_count(), Arc::new(store));
+        let (contradiction, lost_writes) = (consensus_handle.contradiction(), lost_writes::report(config, &problems));
         let admission = admission::prepare(config, tls.peer.as_ref(), &durable, &consensus_handle)?;
         let mut settings = config.settings(identity.clone());
         bootstrap::decide(&mut settings, config, tls.peer.as_ref(), &durable, &listeners.peers).await?;
@@ -199,6 +206,7 @@ impl Agent {
         let values = handle.local_values().map(|values| values.store().clone());
         let lost_files = lost_files::watch(config.data_dir.clone(), values, problems.clone());
         serving.spawn(cancel.clone().run_until_cancelled_owned(lost_files));
+        serving.spawn(cancel.clone().run_until_cancelled_owned(lost_writes));
         runtimes.services.spawn(supervisor.run());
         let (folder, name) = (config.data_dir.clone(), config.node_name.clone());
         serving.spawn(bootstrap::spend_permission(folder.clone(), handle.watch_cluster()));
@@ -259,7 +267,7 @@ impl Agent {
             }
         });
         let leave_timeout = config.timing.leave_timeout + LEAVE_SLACK;
-        Ok(Self { handle, cancel, stopping, restart, driver, api, http, leave_timeout, _socket: socket })
+        Ok(Self { handle, cancel, stopping, restart, driver, api, http, leave_timeout, contradiction, _socket: socket })
     }
 
     /// Returns the handle of the agent's driver.
@@ -294,6 +302,7 @@ impl Agent {
             DriverExit::Outdated { newest } => Err(AgentError::Outdated { newest }),
             DriverExit::Unsupported(features) => Err(AgentError::Unsupported(features)),
             DriverExit::Superseded => Err(AgentError::Superseded),
+            DriverExit::Damaged if self.contradiction.get().is_some() => Err(AgentError::Contradicted),
             DriverExit::Damaged => Err(AgentError::Renewed),
             DriverExit::StorageFailed => Err(AgentError::Disk),
         };
@@ -374,6 +383,10 @@ pub async fn run(config: Config, runtimes: Runtimes<'_>) -> Result<(), AgentErro
                  node. The node joins as a new one; its old data is in {}",
                 old_data.display()
             );
+            Err(AgentError::Renewed)
+        }
+        Err(AgentError::Contradicted) => {
+            store::keep_lost_writes(&config.data_dir, &config.cluster, &config.node_name)?;
             Err(AgentError::Renewed)
         }
         Err(AgentError::Superseded) => {

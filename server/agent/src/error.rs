@@ -40,6 +40,9 @@ pub enum AgentError {
         /// The number of the newer start.
         newest: u64,
     },
+    /// The cluster has lost changes that the data folder has.
+    #[error("the cluster has lost confirmed changes that this node has: start the agent again")]
+    Contradicted,
     /// The data folder was an old copy and is set aside: start the program again.
     #[error("the data folder was an old copy: start the agent again")]
     Renewed,
@@ -106,7 +109,12 @@ impl AgentError {
         ExitCode::from(match self {
             Self::Runtime(_) | Self::Restart => 1,
             Self::Config(_) | Self::Setup(_) | Self::Tls { .. } | Self::Unsupported(_) | Self::Superseded => 2,
-            Self::Store(_) | Self::Database(_) | Self::Disk | Self::Outdated { .. } | Self::Renewed => 3,
+            Self::Store(_)
+            | Self::Database(_)
+            | Self::Disk
+            | Self::Outdated { .. }
+            | Self::Contradicted
+            | Self::Renewed => 3,
             Self::Listen { .. } => 4,
             Self::Shutdown => 6,
             Self::Join(error) => error.exit_code(),

@@ -32,6 +32,12 @@ pub enum Event {
         /// The file and its damage.
         reason: String,
     },
+    /// The leader's log differs from entries that this node knows to be committed: most voters have lost changes. The node
+    /// keeps its files as they are, and takes no further part. Each request that it declines repeats the event.
+    Contradicted {
+        /// The index of an entry that differs.
+        index: u64,
+    },
 }
 
 /// The consensus state of this node.

@@ -23,6 +23,7 @@ mod bulk;
 mod consensus;
 mod error;
 mod event;
+mod history;
 mod ids;
 mod limits;
 mod lock;
@@ -38,7 +39,7 @@ mod warn;
 pub use redb::{BackendError, StorageBackend};
 
 pub use bulk::{Bulk, BulkPieces, IncomingBulk};
-pub use consensus::{Consensus, VoterTerm, WeakConsensus};
+pub use consensus::{Attempt, Consensus, VoterTerm, WeakConsensus};
 pub use error::{Error, OpenError, ProposeError};
 pub use event::{Event, State};
 pub use ids::{ClusterUid, NodeId, Voter};

@@ -16,6 +16,7 @@ use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder, storage::EntryRe
 
 use crate::{
     bulk::{self, Bulk, IncomingBulk},
+    history::History,
     ids::ClusterUid,
     limits::MAX_SNAPSHOT_BYTES,
     lock::lock,
@@ -34,6 +35,10 @@ pub(crate) struct Replica<M> {
     bytes_since_snapshot: AtomicU64,
     /// The bulk that came with a snapshot, until that is installed.
     received_bulk: Mutex<Option<Box<dyn IncomingBulk>>>,
+    /// The history of the applied entries. It changes under the lock of the state, but its readers do not wait for that.
+    pub history: Arc<Mutex<History>>,
+    /// The history that came with a snapshot, until that is installed.
+    received_history: Mutex<History>,
 }
 
 struct ReplicaState<M> {
@@ -66,7 +71,8 @@ impl<M: Machine> ReplicaState<M> {
 impl<M: Machine> Replica<M> {
     pub(crate) fn new(machine: M) -> Self {
         let state = ReplicaState { machine, position: SnapshotMeta::default(), era: 0, replay_end: None };
-        Self { state: RwLock::new(state), bytes_since_snapshot: AtomicU64::new(0), received_bulk: Mutex::new(None) }
+        let (bytes_since_snapshot, received_bulk, history, received_history) = Default::default();
+        Self { state: RwLock::new(state), bytes_since_snapshot, received_bulk, history, received_history }
     }
 
     /// Whether more than `bytes` were applied since the last call that returned true.
@@ -81,6 +87,11 @@ impl<M: Machine> Replica<M> {
     /// Sets the bulk of the snapshot that is installed next.
     pub(crate) fn set_received_bulk(&self, bulk: Option<Box<dyn IncomingBulk>>) {
         *lock(&self.received_bulk) = bulk;
+    }
+
+    /// Sets the history of the snapshot that is installed next.
+    pub(crate) fn set_received_history(&self, history: History) {
+        *lock(&self.received_history) = history;
     }
 
     pub(crate) fn read<T>(&self, reader: impl FnOnce(&M) -> T) -> T {
@@ -118,13 +129,20 @@ impl<M: Machine> Replica<M> {
     }
 
     /// Takes the state of a snapshot.
-    pub(crate) fn restore(&self, era: u64, meta: &SnapshotMeta, snapshot: &[u8]) -> Result<(), String> {
+    pub(crate) fn restore(
+        &self,
+        era: u64,
+        meta: &SnapshotMeta,
+        history: History,
+        snapshot: &[u8],
+    ) -> Result<(), String> {
         let mut guard = self.write_state();
         if guard.era != era {
             return Err(STALE_ERA_ERROR.into());
         }
         guard.machine.restore(snapshot)?;
         guard.position = meta.clone();
+        *lock(&self.history) = history.until(meta.last_log_id);
         guard.end_replay_if_complete();
         Ok(())
     }
@@ -148,14 +166,15 @@ impl<M: Machine> Replica<M> {
             EntryPayload::Blank => ChangeResponse::default(),
         };
         state.position.last_log_id = Some(id);
+        lock(&self.history).push(entry);
         state.end_replay_if_complete();
         Ok(response)
     }
 
-    /// Returns a consistent pair of state and position.
-    fn snapshot(&self) -> Snapshot {
+    /// Returns the state, its position and its history, all of one moment.
+    fn snapshot(&self) -> (Snapshot, History) {
         let state = self.read_state();
-        Snapshot { meta: state.position.clone(), snapshot: state.machine.snapshot() }
+        (Snapshot { meta: state.position.clone(), snapshot: state.machine.snapshot() }, lock(&self.history).clone())
     }
 
     fn read_state(&self) -> RwLockReadGuard<'_, ReplicaState<M>> {
@@ -179,6 +198,7 @@ pub(crate) struct Applier<M> {
 /// Writes a snapshot to the disk, while the machine continues.
 pub(crate) struct Builder {
     snapshot: Snapshot,
+    history: History,
     writer: DiskWriter,
     bulk: Option<Arc<dyn Bulk>>,
 }
@@ -187,7 +207,7 @@ impl RaftSnapshotBuilder<Types> for Builder {
     type SnapshotData = Vec<u8>;
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
-        let snapshot = self.snapshot.clone();
+        let (snapshot, history) = (self.snapshot.clone(), self.history.clone());
         if snapshot.snapshot.len() > MAX_SNAPSHOT_BYTES {
             let size = snapshot.snapshot.len();
             tracing::error!(size, limit = MAX_SNAPSHOT_BYTES, "the snapshot is too large to be sent to other nodes");
@@ -197,7 +217,7 @@ impl RaftSnapshotBuilder<Types> for Builder {
         bulk::with(&self.bulk, self.writer.blocking(), |bulk| bulk.sync()).await?;
         self.writer
             .run(move |disk, era| {
-                disk.save_snapshot(era, &snapshot.meta, &snapshot.snapshot)?;
+                disk.save_snapshot(era, &snapshot.meta, history, &snapshot.snapshot)?;
                 Ok(snapshot)
             })
             .await
@@ -227,7 +247,8 @@ impl<M: Machine> RaftStateMachine<Types> for Applier<M> {
     }
 
     async fn get_snapshot_builder(&mut self) -> Builder {
-        Builder { snapshot: self.replica.snapshot(), writer: self.writer.clone(), bulk: self.bulk.clone() }
+        let (snapshot, history) = self.replica.snapshot();
+        Builder { snapshot, history, writer: self.writer.clone(), bulk: self.bulk.clone() }
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, state: Vec<u8>) -> io::Result<()> {
@@ -238,9 +259,10 @@ impl<M: Machine> RaftStateMachine<Types> for Applier<M> {
             let cluster = self.cluster;
             bulk::run(self.writer.blocking(), move || received_bulk.finish(cluster)).await?;
         }
-        self.replica.restore(self.era, meta, &state).map_err(restore_error)?;
+        let history = std::mem::take(&mut *lock(&self.replica.received_history));
+        self.replica.restore(self.era, meta, history.clone(), &state).map_err(restore_error)?;
         let meta = meta.clone();
-        self.writer.run(move |disk, era| disk.save_snapshot(era, &meta, &state)).await
+        self.writer.run(move |disk, era| disk.save_snapshot(era, &meta, history, &state)).await
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {

@@ -3,6 +3,7 @@
 mod database;
 mod departures;
 mod disk;
+mod lost_writes;
 mod operations;
 mod responses;
 mod slow_disks;

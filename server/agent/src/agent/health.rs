@@ -119,8 +119,9 @@ impl HealthMonitor {
             self.problems.begin(Subject::DataFolder, "behind", text.to_owned());
         }
         if let Some(error) = self.handle.local_values().and_then(|values| values.store().take_copy_failure()) {
-            let text =
-                format!("the copy from the leader failed: {error}; check the disk, and delete any set-aside folder");
+            let text = format!(
+                "the copy from the leader failed: {error}; check the disk, and move any set-aside folder to another one"
+            );
             self.problems.begin_for(COPY_FAILURE_TIME, Subject::DataFolder, "copy", text);
         }
     }

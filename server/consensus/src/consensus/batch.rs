@@ -23,6 +23,7 @@ use tokio::{
 };
 use tokio_util::task::AbortOnDropHandle;
 
+use super::attempts::{Attempt, Undecided};
 use crate::{
     machine::Machine,
     raft::{Change, Types},
@@ -36,7 +37,7 @@ const MIN_BUSY_CALLERS: usize = 16;
 /// Longest time that a batch keeps the next one waiting. On a slow disk or network several batches are under way.
 const MAX_BATCH_DELAY: Duration = Duration::from_millis(5);
 
-type Proposal = (Change, oneshot::Sender<WriteResult<Types>>);
+type Proposal = (Change, (Arc<Undecided>, oneshot::Sender<WriteResult<Types>>));
 
 /// The queue that writes changes to the log in batches.
 pub(super) struct Batcher {
@@ -60,9 +61,9 @@ impl Batcher {
     }
 
     /// Writes a change with the next batch. Returns `None` if the library has stopped.
-    pub(super) async fn write(&self, change: Change) -> Option<WriteResult<Types>> {
+    pub(super) async fn write(&self, change: Change, attempt: &Attempt) -> Option<WriteResult<Types>> {
         let (result_sender, result) = oneshot::channel();
-        self.queue.send((change, result_sender)).await.ok()?;
+        self.queue.send((change, (attempt.share(), result_sender))).await.ok()?;
         if MAX_BATCH_CHANGES - self.queue.capacity() >= self.fill.target_size.load(Ordering::SeqCst) {
             self.fill.reached.notify_one();
         }
@@ -81,8 +82,9 @@ async fn propose<M: Machine>(
         let size = changes.len();
         let Ok(mut results) = raft.client_write_many(changes, WriteOption::default()).await else { return };
         let responder = tokio::spawn(async move {
-            for caller in callers {
+            for (undecided, caller) in callers {
                 let Some(Ok(result)) = results.next().await else { return };
+                drop(undecided);
                 // The caller may have stopped waiting.
                 let _ = caller.send(result);
             }

@@ -19,24 +19,24 @@ use openraft::{
     async_runtime::watch::WatchReceiver as _,
     errors::{Fatal, InitializeError, RaftError},
     impls::leader_id_std::LeaderId,
-    type_config::alias::CommittedLeaderIdOf,
 };
 use quorate_core::types::NodeId;
 use tokio::time::timeout_at;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{
-    Consensus, Inner, batch::Batcher, compaction, leader::LeaderMonitor, notifier::Publisher, running::ActiveRaft,
-    state,
+    Consensus, Inner, batch::Batcher, commit_note, compaction, leader::LeaderMonitor, notifier::Publisher,
+    running::ActiveRaft, state,
 };
 use crate::{
     bulk::{self, Bulk},
     error::Error,
+    history::History,
     ids::{ClusterUid, Voter},
     machine::Machine,
-    net::{inbox::Inbox, link::LinkFactory},
+    net::{evidence::Evidence, inbox::Inbox, link::LinkFactory, witness::Witness},
     opaque::Opaque,
-    raft::{LogId, Membership, NodeInfo, Peer, SnapshotMeta, StoredMembership, Types, Vote, node_map, term},
+    raft::{Membership, NodeInfo, Peer, Snapshot, SnapshotMeta, StoredMembership, Types, Vote, log_id, node_map, term},
     replica::Applier,
     store::{Disk, LogStore},
 };
@@ -182,28 +182,25 @@ impl<M: Machine> Consensus<M> {
 impl<M: Machine> Inner<M> {
     /// Starts consensus from the stored state: the machine from its snapshot, the library from the log.
     pub(super) async fn start(&self, cluster: ClusterUid) -> Result<(), String> {
-        let snapshot = self.disk.run(|disk| disk.snapshot()).await.map_err(|error| error.to_string())?;
-        let (meta, state) = snapshot.map_or_else(
-            || (SnapshotMeta::default(), self.initial_snapshot.clone()),
-            |stored| (stored.meta, stored.snapshot),
-        );
-        bulk::with(&self.bulk, self.options.blocking, move |bulk| bulk.assign_cluster(cluster))
-            .await
-            .map_err(|error| error.to_string())?;
+        let (snapshot, history) = self.load(cluster).await.map_err(|error| error.to_string())?;
         let (era, writer) = (self.replica.new_era(), self.disk.new_writer());
-        self.replica.restore(era, &meta, &state)?;
+        self.replica.restore(era, &snapshot.meta, history, &snapshot.snapshot)?;
         let me = Peer::from(self.me.id);
         let (rpc, options, bulk) = (self.rpc.clone(), self.options.clone(), self.bulk.clone());
-        let links = LinkFactory { me, cluster, rpc, options, bulk: bulk.clone(), announced_commit: <_>::default() };
+        let (log, history) = (LogStore(writer.clone()), self.replica.history.clone());
+        let evidence = Arc::new(Evidence::new(history.clone(), log.clone()));
+        let links =
+            LinkFactory { me, cluster, rpc, options, bulk: bulk.clone(), announced_commit: <_>::default(), evidence };
         let announced_commit = links.announced_commit.clone();
         let applier =
             Applier { replica: self.replica.clone(), era, writer: writer.clone(), cluster, bulk: bulk.clone() };
-        let raft = Raft::new(me, self.config.clone(), links, LogStore(writer.clone()), applier).await;
+        let raft = Raft::new(me, self.config.clone(), links, log.clone(), applier).await;
         let raft = raft.map_err(|error| error.to_string())?;
         // A response means that the library is up, and that its metrics are past their initial values.
         raft.is_initialized().await.map_err(|error| error.to_string())?;
+        let witness = Witness::new(history, log, raft.metrics(), bulk.clone());
         let replica_parts = (self.replica.clone(), bulk, self.options.blocking);
-        let inbox = Inbox::new(cluster, raft.clone(), self.rpc.clone(), self.runtime.clone(), replica_parts);
+        let inbox = Inbox::new(cluster, raft.clone(), self.rpc.clone(), self.runtime.clone(), witness, replica_parts);
         let (disk, publisher) = (self.disk.clone(), self.notifier.publisher());
         let leader_monitor = LeaderMonitor::new(inbox.contacts(), self.options.lease * MAX_SILENT_LEASES);
         let observer = Observer { cluster, me: self.me.id, raft: raft.clone(), disk, publisher, leader_monitor };
@@ -215,23 +212,36 @@ impl<M: Machine> Inner<M> {
             self.bulk.clone(),
             self.options.log_bytes,
         );
-        let _compaction = AbortOnDropHandle::new(self.runtime.spawn(compaction));
+        let notes = commit_note::run(raft.metrics(), self.disk.watermark(), cluster, self.options.blocking);
+        let _upkeep = [self.runtime.spawn(compaction), self.runtime.spawn(notes)].map(AbortOnDropHandle::new);
         let (observer, batcher) = (AbortOnDropHandle::new(observer), Batcher::start(raft.clone(), &self.runtime));
         let running = ActiveRaft {
             cluster,
             raft: Opaque::new(raft),
             inbox,
             batcher,
-            unknown_outcome_index: 0.into(),
             announced_commit,
             probes: <_>::default(),
             writer,
             observer,
-            _compaction,
+            _upkeep,
         };
         *self.running.write().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(running));
         self.publish();
         Ok(())
+    }
+
+    /// Prepares the bulk and the log for a start, and returns the snapshot to start from.
+    async fn load(&self, cluster: ClusterUid) -> std::io::Result<(Snapshot, History)> {
+        bulk::with(&self.bulk, self.options.blocking, move |bulk| bulk.assign_cluster(cluster)).await?;
+        let applied = self.bulk.as_ref().map_or(0, |bulk| bulk.applied_index());
+        let load = move |disk: &Disk| {
+            disk.recall_committed(cluster, applied)?;
+            Ok((disk.snapshot()?, disk.history()?))
+        };
+        let (snapshot, history) = self.disk.run(load).await?;
+        let initial = || Snapshot { meta: SnapshotMeta::default(), snapshot: self.initial_snapshot.clone() };
+        Ok((snapshot.unwrap_or_else(initial), history))
     }
 
     /// Stops the library and its tasks.
@@ -288,7 +298,7 @@ impl<M: Machine> Inner<M> {
         let term = last.as_ref().map_or(0, term).max(voted_term) + 1;
         // The bulk ignores entries up to its own index, and may be ahead of the log.
         let applied = self.bulk.as_ref().map_or(0, |bulk| bulk.applied_index());
-        let id = LogId::new(CommittedLeaderIdOf::<Types>::new(term), last.map_or(0, |id| id.index + 1).max(applied));
+        let id = log_id(term, last.map_or(0, |id| id.index + 1).max(applied));
         let me = Peer::from(self.me.id);
         let nodes = BTreeMap::from([(me, NodeInfo { name: self.me.name.clone() })]);
         let members = Membership::new(vec![[me].into()], nodes).map_err(std::io::Error::other)?;

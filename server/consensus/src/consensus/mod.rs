@@ -5,16 +5,22 @@
 //!   running.rs      the Raft instance and its tasks
 //!   propose.rs      proposals
 //!   read.rs         linearizable reads
+//!   attempts.rs     the undecided changes for which reads wait
 //!   batch.rs        batching of proposals
 //!   voters.rs       changes of voters and learners
 //!   leader.rs       detection of a silent leader
+//!   compare.rs      the check of a log that no leader continues
 //!   recovery.rs     restart after a failure
 //!   compaction.rs   the size of the log
+//!   commit_note.rs  the committed position, for a start after a crash
 //!   notifier.rs     State and Failed events, only the newest of each
 //! ```
 
+mod attempts;
 mod batch;
+mod commit_note;
 mod compaction;
+mod compare;
 mod leader;
 mod lifecycle;
 mod notifier;
@@ -38,8 +44,8 @@ use tokio::{
     sync::{Mutex, mpsc},
 };
 
-pub use self::read::VoterTerm;
-use self::{notifier::Notifier, running::ActiveRaft};
+pub use self::{attempts::Attempt, read::VoterTerm};
+use self::{attempts::Attempts, notifier::Notifier, running::ActiveRaft};
 use crate::{
     bulk::{self, Bulk},
     error::{Error, OpenError},
@@ -115,6 +121,7 @@ struct Inner<M: Machine> {
     bulk: Option<Arc<dyn Bulk>>,
     rpc: Arc<Rpc>,
     notifier: Notifier,
+    attempts: Arc<Attempts>,
     /// The running parts, while this node takes part in a cluster.
     running: RwLock<Option<Arc<ActiveRaft<M>>>>,
     /// Locked during each change of the life cycle. True after the consensus was closed.
@@ -192,6 +199,7 @@ impl<M: Machine> Consensus<M> {
             rpc: Arc::new(Rpc::new(events.clone(), opened.open_count)),
             disk: Arc::new(opened.disk),
             notifier: Notifier::new(events),
+            attempts: Arc::default(),
             replica,
             initial_snapshot,
             bulk,
@@ -260,7 +268,7 @@ impl<M: Machine> Consensus<M> {
     /// Starts an election, after a pre-vote among the other voters. Does nothing if this node leads, or if the lease of
     /// another leader has not ended. May be called repeatedly.
     pub fn campaign(&self) {
-        if let Some(running) = self.0.running().filter(|running| running.inbox.missing_index().is_none()) {
+        if let Some(running) = self.0.running().filter(|running| running.inbox.may_lead()) {
             self.0.runtime.spawn(async move { running.raft.trigger().elect(true).await });
         }
     }

@@ -6,7 +6,7 @@ use openraft::errors::{ClientWriteError, ForwardToLeader, LinearizableReadError,
 use quorate_core::types::NodeId;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::{Consensus, running::ActiveRaft};
+use super::{Attempt, Consensus, running::ActiveRaft};
 use crate::{
     error::ProposeError,
     limits::MAX_CHANGE_BYTES,
@@ -34,14 +34,31 @@ impl<M: Machine> Consensus<M> {
     /// # Errors
     /// [`ProposeError`] says whether the change was made; after [`ProposeError::Unknown`] it may be made yet.
     pub async fn propose(&self, change: Vec<u8>) -> Result<Vec<u8>, ProposeError> {
-        self.propose_within(change, self.0.options.request_timeout).await
+        self.propose_as(self.begin_attempt(), change, None).await
     }
 
-    /// Makes a change like [`propose`](Self::propose), with another time limit.
+    /// Announces a change that the caller [proposes](Self::propose_as) only after other waits. The caller must not
+    /// [read](Self::confirm_leadership) while it holds the attempt.
+    #[must_use]
+    pub fn begin_attempt(&self) -> Attempt {
+        self.0.attempts.begin()
+    }
+
+    /// Makes later reads wait for all attempts so far: the caller of one of them, at another node, may have left.
+    pub fn abandon_attempts(&self) {
+        self.0.attempts.abandon_all();
+    }
+
+    /// Makes a change like [`propose`](Self::propose). Without a time limit, [`Options::request_timeout`](crate::Options) applies.
     ///
     /// # Errors
     /// Those of [`propose`](Self::propose).
-    pub async fn propose_within(&self, change: Vec<u8>, limit: Duration) -> Result<Vec<u8>, ProposeError> {
+    pub async fn propose_as(
+        &self,
+        attempt: Attempt,
+        change: Vec<u8>,
+        limit: Option<Duration>,
+    ) -> Result<Vec<u8>, ProposeError> {
         if change.len() > MAX_CHANGE_BYTES {
             return Err(ProposeError::TooLarge { size: change.len(), limit: MAX_CHANGE_BYTES });
         }
@@ -49,17 +66,14 @@ impl<M: Machine> Consensus<M> {
         if self.0.notifier.has_failed() {
             return Err(ProposeError::Stopped);
         }
-        let change = Change(change);
-        let attempt = || async {
+        let (change, limit) = (Change(change), limit.unwrap_or(self.0.options.request_timeout));
+        let write = || async {
             // The library may have sent the entry to other voters before it stopped (C1).
-            let written = running.batcher.write(change.clone()).await.ok_or(Refusal::Final(ProposeError::Unknown))?;
+            let written =
+                running.batcher.write(change.clone(), &attempt).await.ok_or(Refusal::Final(ProposeError::Unknown))?;
             written.map_err(|error| Refusal::from(RaftError::APIError(error)))
         };
-        let written = self.retry(&running, (limit, ProposeError::Unknown), attempt).await;
-        if matches!(written, Err(ProposeError::Unknown)) {
-            running.record_unknown_outcome();
-        }
-        Ok(written?.response.0)
+        Ok(self.retry(&running, (limit, ProposeError::Unknown), write).await?.response.0)
     }
 
     /// Whether this node leads, as far as it knows.

@@ -61,8 +61,8 @@ impl Lead {
 
 impl<M: Machine> Consensus<M> {
     /// Makes sure that this node leads, and that it has applied everything acknowledged so far: what
-    /// [`read`](Self::read) shows after this is as new as the moment of the call. That includes proposals that
-    /// ended with [`ProposeError::Unknown`] and are still in the log, since their callers read to learn the outcome.
+    /// [`read`](Self::read) shows after this is as new as the moment of the call. That includes the [attempts](crate::Attempt)
+    /// whose callers have left without an outcome, since they read to learn it.
     ///
     /// `sender` is for a read that another node has forwarded: its [`voter_term`](Self::voter_term) from after the start
     /// of that read. The machine is then as new as that start.
@@ -71,8 +71,11 @@ impl<M: Machine> Consensus<M> {
     /// [`ProposeError::NotLeader`], [`ProposeError::NoQuorum`] or [`ProposeError::Stopped`].
     pub async fn confirm_leadership(&self, sender: Option<VoterTerm>) -> Result<(), ProposeError> {
         let running = self.require_running()?;
+        let barrier = self.0.attempts.barrier(self.0.options.lease);
         let attempt = || async {
-            running.resolve_unknown_outcomes().await;
+            if let Some(barrier) = barrier {
+                Box::pin(self.await_attempts(&running, barrier)).await?;
+            }
             if self.is_confirmed_by(&running, sender).await || self.share_probes(&running).await {
                 return Ok(());
             }
@@ -85,6 +88,17 @@ impl<M: Machine> Consensus<M> {
     #[must_use]
     pub fn voter_term(&self) -> Option<VoterTerm> {
         Some(VoterTerm { id: self.0.me.id, term: self.0.running()?.writer.term() })
+    }
+
+    /// Waits until the attempts below a barrier are decided. Under another leader that may take any time.
+    async fn await_attempts(&self, running: &ActiveRaft<M>, barrier: u64) -> Result<(), Refusal> {
+        tokio::select! {
+            biased;
+            () = self.0.attempts.wait(barrier) => Ok(()),
+            () = running.until_deposed() => {
+                Err(Refusal::Final(ProposeError::NotLeader { leader: running.state(self.0.me.id).leader }))
+            }
+        }
     }
 
     async fn is_confirmed_by(&self, running: &ActiveRaft<M>, sender: Option<VoterTerm>) -> bool {
@@ -109,7 +123,7 @@ impl<M: Machine> Consensus<M> {
         let Some(lead) = self.lead(running).await else { return false };
         let probe =
             AppendEntriesRequest { vote: lead.vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
-        let probe = Request::Append(probe);
+        let probe = Request::Append(probe.into());
         let ask = async |voter: Peer| {
             let reply = self.0.rpc.call(running.cluster, voter.into(), &probe, self.0.options.lease).await;
             matches!(reply, Ok(Reply::Append(AppendReply::Success))).then_some(voter)
@@ -150,7 +164,10 @@ impl<M: Machine> Consensus<M> {
         let Some(Ok(Request::Append(probe))) = (body.len() <= MAX_PROBE_BYTES).then(|| codec::decode(body)) else {
             return false;
         };
-        let is_probe = probe.prev_log_id.is_none() && probe.leader_commit.is_none() && probe.entries.is_empty();
+        let is_probe = probe.prev_log_id.is_none()
+            && probe.leader_commit.is_none()
+            && probe.entries.is_empty()
+            && probe.history.is_none();
         is_probe
             && probe.vote.leader_id.term == running.writer.term()
             && self.0.rpc.try_respond(running.cluster, from, number, &Reply::Append(AppendReply::Success))

@@ -12,6 +12,7 @@ use crate::{
     bulk,
     error::{Error, OpenError},
     event::State,
+    history::History,
     machine::Machine,
     opaque::Opaque,
     raft::SnapshotMeta,
@@ -97,7 +98,7 @@ impl<M: Machine> Inner<M> {
     /// Resets the machine to its state under an empty log.
     pub(super) fn reset_machine(&self) -> Result<(), String> {
         let era = self.replica.new_era();
-        self.replica.restore(era, &SnapshotMeta::default(), &self.initial_snapshot)?;
+        self.replica.restore(era, &SnapshotMeta::default(), History::default(), &self.initial_snapshot)?;
         self.replica.end_replay();
         self.notifier.publish_state(State::default());
         Ok(())

@@ -1,9 +1,6 @@
 //! The Raft instance and the tasks that run while this node takes part in a cluster.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicU64, Ordering},
-};
+use std::sync::{Arc, atomic::AtomicU64};
 
 use openraft::{Raft, ServerState, async_runtime::watch::WatchReceiver as _};
 use quorate_core::types::NodeId;
@@ -21,14 +18,12 @@ pub(super) struct ActiveRaft<M: Machine> {
     pub raft: Opaque<Raft<Types, Applier<M>>>,
     pub inbox: Inbox<M>,
     pub batcher: Batcher,
-    /// Index of the last entry at the time when a proposal last ended with an unknown outcome.
-    pub unknown_outcome_index: AtomicU64,
     /// The highest index that this node has sent to another one as committed.
     pub announced_commit: Arc<AtomicU64>,
     pub probes: ProbeRounds,
     pub writer: DiskWriter,
     pub observer: AbortOnDropHandle<()>,
-    pub _compaction: AbortOnDropHandle<()>,
+    pub _upkeep: [AbortOnDropHandle<()>; 2],
 }
 
 impl<M: Machine> ActiveRaft<M> {
@@ -52,18 +47,10 @@ impl<M: Machine> ActiveRaft<M> {
         self.raft.data_metrics().borrow_watched().last_log.as_ref().map(|id| (crate::raft::term(id), id.index))
     }
 
-    pub(super) fn record_unknown_outcome(&self) {
-        self.unknown_outcome_index.store(self.log_end().unwrap_or_default().1, Ordering::SeqCst);
-    }
-
-    /// Waits until the entries with an unknown outcome are applied or discarded, or the library has stopped.
-    pub(super) async fn resolve_unknown_outcomes(&self) {
+    /// Waits until this node does not lead.
+    pub(super) async fn until_deposed(&self) {
         let mut metrics = self.raft.metrics();
-        let last_index = self
-            .unknown_outcome_index
-            .load(Ordering::SeqCst)
-            .min(metrics.borrow_watched().last_log_index.unwrap_or_default());
-        while self.applied_index() < last_index && self.is_leader() && metrics.changed().await.is_ok() {}
+        while self.is_leader() && metrics.changed().await.is_ok() {}
     }
 
     pub(crate) fn applied_index(&self) -> u64 {

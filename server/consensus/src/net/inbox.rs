@@ -9,11 +9,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use openraft::{
-    EntryPayload, Raft,
-    async_runtime::watch::WatchReceiver as _,
-    raft::{AppendEntriesRequest, TransferLeaderRequest},
-};
+use openraft::{EntryPayload, Raft, async_runtime::watch::WatchReceiver as _, raft::TransferLeaderRequest};
 use quorate_core::types::NodeId;
 use tokio::{
     runtime::Handle,
@@ -24,9 +20,10 @@ use tokio::{
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{
-    message::{Receipt, Reply, Request},
+    message::{Append, Receipt, Reply, Request},
     receive::{self, IncomingSnapshot, NextStep},
     rpc::Rpc,
+    witness::Witness,
 };
 use crate::{
     bulk::{self, Bulk, IncomingBulk},
@@ -64,6 +61,10 @@ impl LeaderContacts {
     pub(crate) fn last(&self, node: NodeId) -> Option<Instant> {
         lock(&self.0).get(&node).copied()
     }
+
+    pub(crate) fn has_any_since(&self, start: Instant) -> bool {
+        lock(&self.0).values().any(|last| *last >= start)
+    }
 }
 
 struct Queue {
@@ -77,6 +78,7 @@ struct RequestHandler<M: Machine> {
     raft: Opaque<Raft<Types, Applier<M>>>,
     rpc: Arc<Rpc>,
     incoming: Mutex<Option<IncomingSnapshot>>,
+    witness: Witness,
     replica: Arc<Replica<M>>,
     bulk: Option<Arc<dyn Bulk>>,
     blocking: bool,
@@ -88,11 +90,20 @@ impl<M: Machine> Inbox<M> {
         raft: Raft<Types, Applier<M>>,
         rpc: Arc<Rpc>,
         runtime: Handle,
+        witness: Witness,
         (replica, bulk, blocking): (Arc<Replica<M>>, Option<Arc<dyn Bulk>>, bool),
     ) -> Self {
         let incoming = Mutex::new(None);
-        let handler =
-            Arc::new(RequestHandler { cluster, raft: Opaque::new(raft), rpc, incoming, replica, bulk, blocking });
+        let handler = Arc::new(RequestHandler {
+            cluster,
+            raft: Opaque::new(raft),
+            rpc,
+            incoming,
+            witness,
+            replica,
+            bulk,
+            blocking,
+        });
         Self { handler, runtime, queues: Mutex::new(BTreeMap::new()), contacts: LeaderContacts::default() }
     }
 
@@ -103,6 +114,15 @@ impl<M: Machine> Inbox<M> {
     /// Returns the last applied index, if the log ends before it.
     pub(crate) fn missing_index(&self) -> Option<u64> {
         self.handler.missing_index()
+    }
+
+    pub(crate) fn witness(&self) -> &Witness {
+        &self.handler.witness
+    }
+
+    /// Whether the log has all applied entries, and no leader has contradicted it.
+    pub(crate) fn may_lead(&self) -> bool {
+        self.missing_index().is_none() && self.witness().contradiction().is_none()
     }
 
     /// Queues a request. If the queue is full, the request is dropped, and its sender retries.
@@ -190,9 +210,13 @@ impl<M: Machine> RequestHandler<M> {
 
     /// Handles a request, and responds. There is no response if the library has stopped.
     async fn handle(&self, from: NodeId, number: u64, request: Request) {
+        if let Some(index) = self.witness.examine(&request) {
+            self.rpc.report_contradiction(index).await;
+            return self.rpc.decline(self.cluster, from, number);
+        }
         if let Request::Vote(candidate) | Request::PreVote(candidate) = &request {
             // An applied entry is committed, so no leader may lack it (D2).
-            if candidate.last_log_id.map(|id| id.index) < self.missing_index() {
+            if candidate.last_log_id.map(|id| id.index) < self.missing_index() || self.witness.opposes(candidate) {
                 return self.rpc.decline(self.cluster, from, number);
             }
             self.end_lease_of(from).await;
@@ -201,22 +225,33 @@ impl<M: Machine> RequestHandler<M> {
             // The leader sends the entries again after its timeout.
             Request::Append(append) if !self.has_room_for(&append).await => None,
             Request::Append(append) => {
-                self.raft.append_entries(append).await.ok().map(|result| Reply::Append(result.into()))
+                self.raft.append_entries(append.into()).await.ok().map(|result| Reply::Append(result.into()))
             }
             Request::Vote(candidate) => self.raft.vote(candidate.into_request(self.vote())).await.ok().map(Reply::Vote),
             Request::PreVote(candidate) => {
                 self.raft.pre_vote(candidate.into_request(self.vote())).await.ok().map(Reply::Vote)
             }
+            Request::History => Some(Reply::History(lock(&self.replica.history).clone())),
             Request::Transfer(transfer) => self.raft.handle_transfer_leader(transfer).await.ok().map(Reply::Transfer),
-            Request::SnapshotHead { vote, meta, size, checksum, bulk } => match self.prepare_bulk(bulk).await {
-                Ok(bulk) => {
-                    let current_vote = self.vote();
-                    let step =
-                        receive::begin(&mut lock(&self.incoming), current_vote, (vote, meta), (size, checksum), bulk);
-                    self.run_step(step).await.map(Reply::Snapshot)
+            Request::SnapshotHead { vote, meta, size, checksum, bulk, history } => {
+                match self.prepare_bulk(bulk).await {
+                    Ok(bulk) => {
+                        if self.witness.is_current(&vote) {
+                            self.replica.set_received_history(history.unwrap_or_default());
+                        }
+                        let current_vote = self.vote();
+                        let step = receive::begin(
+                            &mut lock(&self.incoming),
+                            current_vote,
+                            (vote, meta),
+                            (size, checksum),
+                            bulk,
+                        );
+                        self.run_step(step).await.map(Reply::Snapshot)
+                    }
+                    Err(error) => Some(Reply::Snapshot(Receipt::Refused(error.to_string()))),
                 }
-                Err(error) => Some(Reply::Snapshot(Receipt::Refused(error.to_string()))),
-            },
+            }
             Request::BulkPiece { number, bytes } => {
                 let step = self.receive_bulk_piece(from, number, bytes).await;
                 self.run_step(step).await.map(Reply::Snapshot)
@@ -234,7 +269,7 @@ impl<M: Machine> RequestHandler<M> {
 
     /// Returns whether the disk has room for the entries that were committed without this node (D5).
     /// Other entries are always taken: a refusal by a majority would block the deletions behind them.
-    async fn has_room_for(&self, append: &AppendEntriesRequest<Types>) -> bool {
+    async fn has_room_for(&self, append: &Append) -> bool {
         let end = self.raft.metrics().borrow_watched().last_log_index;
         let is_missed = |id: LogId| Some(id.index) > end && Some(id) <= append.leader_commit;
         let sizes = append.entries.iter().map(|entry| match &entry.payload {

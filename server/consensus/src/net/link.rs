@@ -23,7 +23,8 @@ use openraft::{
 
 use super::{
     commits,
-    message::{AppendReply, Receipt, Reply, Request},
+    evidence::Evidence,
+    message::{AppendReply, Candidacy, Receipt, Reply, Request},
     rpc::{CallError, Rpc},
 };
 use crate::{
@@ -43,6 +44,7 @@ pub(crate) struct LinkFactory {
     pub bulk: Option<Arc<dyn Bulk>>,
     /// The highest index that any link has sent as committed.
     pub announced_commit: Arc<AtomicU64>,
+    pub evidence: Arc<Evidence>,
 }
 
 /// The client for one other node.
@@ -86,8 +88,14 @@ impl Link {
         self.factory.announced_commit.fetch_max(request.leader_commit.map_or(0, |id| id.index), Ordering::SeqCst);
         let previous = request.prev_log_id;
         let last = request.entries.last().map(|entry| entry.log_id).or(previous);
-        let request = Request::Append(request);
-        match self.call(RPCTypes::AppendEntries, &request).await? {
+        let (vote, evidence) = (request.vote, &self.factory.evidence);
+        let request = Request::Append(evidence.attach(self.to, request.into()));
+        let reply = self.call(RPCTypes::AppendEntries, &request).await;
+        match reply {
+            Ok(Reply::Append(AppendReply::Success)) => evidence.on_accepted(self.to, vote, last),
+            _ => evidence.on_failed(self.to),
+        }
+        match reply? {
             Reply::Append(AppendReply::Success) => Ok(Ok(last)),
             Reply::Append(AppendReply::Conflict) => {
                 // There is nothing before the first entry that could differ.
@@ -97,6 +105,12 @@ impl Link {
             Reply::Append(AppendReply::HigherVote(vote)) => Ok(Err(AppendError::HigherVote(vote))),
             _ => Err(protocol_error("another answer than one to entries")),
         }
+    }
+
+    fn candidacy(&self, request: VoteRequest<Types>) -> Candidacy {
+        let mut candidacy = Candidacy::from(request);
+        candidacy.history = Some(self.factory.evidence.history());
+        candidacy
     }
 
     /// Sends one step of a snapshot, and returns the progress of the receiver.
@@ -130,7 +144,8 @@ impl Link {
             }
             None => None,
         };
-        let head = Request::SnapshotHead { vote, meta: snapshot.meta.clone(), size, checksum, bulk: pieces.is_some() };
+        let (meta, history) = (snapshot.meta.clone(), Some(self.factory.evidence.history()));
+        let head = Request::SnapshotHead { vote, meta, size, checksum, bulk: pieces.is_some(), history };
         let mut receipt =
             self.send_snapshot_step(&head, if size == 0 { snapshot_timeout } else { request_timeout }).await?;
         loop {
@@ -206,7 +221,7 @@ impl RaftNetworkV2<Types> for Link {
         request: VoteRequest<Types>,
         _: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        match self.call(RPCTypes::Vote, &Request::Vote(request.into())).await? {
+        match self.call(RPCTypes::Vote, &Request::Vote(self.candidacy(request))).await? {
             Reply::Vote(reply) => Ok(reply),
             _ => Err(protocol_error("another answer than a vote")),
         }
@@ -217,7 +232,7 @@ impl RaftNetworkV2<Types> for Link {
         request: VoteRequest<Types>,
         _: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        match self.call(RPCTypes::Vote, &Request::PreVote(request.into())).await? {
+        match self.call(RPCTypes::Vote, &Request::PreVote(self.candidacy(request))).await? {
             Reply::Vote(reply) => Ok(reply),
             _ => Err(protocol_error("another answer than a vote")),
         }

@@ -1,6 +1,7 @@
 //! The requests and replies that consensus nodes exchange.
 //!
-//! Agents of different releases exchange them during an upgrade, so their encoding must not change with openraft.
+//! Agents of different releases exchange them during an upgrade, so their encoding must not change with openraft. Release 0.4.0
+//! neither sends nor reads the fields for [evidence](super::evidence).
 
 use openraft::raft::{
     AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
@@ -9,13 +10,16 @@ use openraft::raft::{
 use quorate_core::types::NodeId;
 use serde::{Deserialize, Serialize};
 
-use crate::raft::{Entry, LogId, Peer, SnapshotMeta, Types, Vote};
+use crate::{
+    history::History,
+    raft::{Entry, LogId, Peer, SnapshotMeta, Types, Vote},
+};
 
 /// A request to another node.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Request {
     /// Appends entries, or is only a heartbeat of the leader.
-    Append(AppendEntriesRequest<Types>),
+    Append(Append),
     /// Asks for a vote.
     Vote(Candidacy),
     /// Asks whether the node would grant its vote.
@@ -30,6 +34,9 @@ pub(crate) enum Request {
         checksum: u32,
         /// Whether pieces of the machine's bulk follow.
         bulk: bool,
+        /// The entries that the leader has applied.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        history: Option<History>,
     },
     /// The bytes of the snapshot from this offset on.
     SnapshotPiece {
@@ -43,6 +50,8 @@ pub(crate) enum Request {
         #[serde(with = "serde_bytes")]
         bytes: Vec<u8>,
     },
+    /// Asks for the history of the applied entries. Release 0.4.0 does not respond.
+    History,
 }
 
 /// The reply to a request.
@@ -52,6 +61,37 @@ pub(crate) enum Reply {
     Vote(VoteResponse<Types>),
     Transfer(TransferLeaderResponse<Types>),
     Snapshot(Receipt),
+    History(History),
+}
+
+/// Entries, or a heartbeat.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Append {
+    pub vote: Vote,
+    pub prev_log_id: Option<LogId>,
+    pub entries: Vec<Entry>,
+    pub leader_commit: Option<LogId>,
+    /// The entries that the leader has applied, until the receiver has confirmed the previous entry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history: Option<History>,
+    /// The checksum of the previous entry, for as long.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub prev_checksum: Option<u32>,
+    /// The index of the leader's last entry, for as long.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_index: Option<u64>,
+}
+
+impl From<AppendEntriesRequest<Types>> for Append {
+    fn from(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit }: AppendEntriesRequest<Types>) -> Self {
+        Self { vote, prev_log_id, entries, leader_commit, history: None, prev_checksum: None, last_index: None }
+    }
+}
+
+impl From<Append> for AppendEntriesRequest<Types> {
+    fn from(Append { vote, prev_log_id, entries, leader_commit, .. }: Append) -> Self {
+        Self { vote, prev_log_id, entries, leader_commit }
+    }
 }
 
 /// A request for a vote.
@@ -61,18 +101,21 @@ pub(crate) struct Candidacy {
     pub last_log_id: Option<LogId>,
     /// Whether the leader of the previous term has asked the candidate to take over.
     leadership_transfer: bool,
+    /// The entries that the candidate has applied.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history: Option<History>,
 }
 
 impl From<VoteRequest<Types>> for Candidacy {
     fn from(VoteRequest { vote, last_log_id, leadership_transfer_from }: VoteRequest<Types>) -> Self {
-        Self { vote, last_log_id, leadership_transfer: leadership_transfer_from.is_some() }
+        Self { vote, last_log_id, leadership_transfer: leadership_transfer_from.is_some(), history: None }
     }
 }
 
 impl Candidacy {
     /// Returns the request for a voter with the vote `own`. A transfer overrides only the lease of the leader that began it.
     pub(crate) fn into_request(self, own: Vote) -> VoteRequest<Types> {
-        let Self { vote, last_log_id, leadership_transfer } = self;
+        let Self { vote, last_log_id, leadership_transfer, history: _ } = self;
         let follows_previous_leader = own.committed && own.leader_id.term.checked_add(1) == Some(vote.leader_id.term);
         let leadership_transfer_from = (leadership_transfer && follows_previous_leader).then_some(own);
         VoteRequest { vote, last_log_id, leadership_transfer_from }
@@ -132,7 +175,7 @@ impl Request {
                     && vote.committed
                     && end.is_some_and(|end| end.leader_id.term <= vote.leader_id.term)
             }
-            Self::SnapshotPiece { .. } | Self::BulkPiece { .. } => true,
+            Self::SnapshotPiece { .. } | Self::BulkPiece { .. } | Self::History => true,
         }
     }
 }
@@ -142,7 +185,7 @@ fn is_vote_for(vote: &Vote, from: NodeId) -> bool {
 }
 
 /// Whether the entries are consecutive, and none is of a later term than the vote.
-fn has_consecutive_entries(append: &AppendEntriesRequest<Types>) -> bool {
+fn has_consecutive_entries(append: &Append) -> bool {
     let mut previous = append.prev_log_id;
     append.entries.iter().all(|Entry { log_id, .. }| {
         let next = previous.map_or(Some(0), |id| id.index.checked_add(1));
@@ -158,6 +201,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::raft::{codec, log_id};
 
     fn vote(term: u64, node: u64, committed: bool) -> Vote {
         Vote { leader_id: LeaderId { term, voted_for: node.into() }, committed }
@@ -182,6 +226,22 @@ mod tests {
             json!(replies.map(Reply::Append)),
             json!([{ "Append": "Success" }, { "Append": "Conflict" }, { "Append": { "HigherVote": encoded_vote(4, 1, true) } }])
         );
+    }
+
+    #[test]
+    fn entries_are_understood_with_and_without_evidence() {
+        #[derive(Serialize, Deserialize)]
+        enum Released {
+            Append(AppendEntriesRequest<Types>),
+        }
+        let prev_log_id = Some(log_id(4, 9));
+        let plain = AppendEntriesRequest { vote: vote(4, 1, true), prev_log_id, entries: vec![], leader_commit: None };
+        let released = codec::encode(&Released::Append(plain.clone())).unwrap();
+        assert_eq!(codec::encode(&Request::Append(plain.clone().into())).unwrap(), released);
+        assert!(matches!(codec::decode(&released), Ok(Request::Append(Append { history: None, .. }))));
+        let full = Append { history: Some(History::of(prev_log_id)), prev_checksum: Some(7), ..plain.into() };
+        let Released::Append(read) = codec::decode(&codec::encode(&Request::Append(full)).unwrap()).unwrap();
+        assert_eq!(read.prev_log_id, prev_log_id);
     }
 
     #[test]

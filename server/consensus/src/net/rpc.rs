@@ -96,6 +96,12 @@ impl Rpc {
         self.try_send_response(cluster, to, number, Vec::new());
     }
 
+    /// Tells the caller of a contradiction.
+    pub(crate) async fn report_contradiction(&self, index: u64) {
+        // The receiver is gone only during shutdown.
+        let _ = self.events.send(Event::Contradicted { index }).await;
+    }
+
     fn try_send_response(&self, cluster: ClusterUid, to: NodeId, number: u64, body: Vec<u8>) -> bool {
         let message = Envelope { kind: Kind::Response, cluster, number, body }.encode();
         self.events.try_send(Event::Send { to, message }).is_ok()

@@ -8,7 +8,9 @@ mod runtime;
 
 use std::{collections::BTreeMap, fmt};
 
-use openraft::type_config::alias::{EntryOf, LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf, VoteOf};
+use openraft::type_config::alias::{
+    CommittedLeaderIdOf, EntryOf, LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf, VoteOf,
+};
 use quorate_core::types::NodeId;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -95,6 +97,11 @@ pub(crate) struct ChangeResponse(#[serde(with = "serde_bytes")] pub Vec<u8>);
 /// Term of a log id.
 pub(crate) fn term(id: &LogId) -> u64 {
     id.committed_leader_id().term
+}
+
+/// Returns the id of the entry with this term and index.
+pub(crate) fn log_id(term: u64, index: u64) -> LogId {
+    LogId::new(CommittedLeaderIdOf::<Types>::new(term), index)
 }
 
 /// The library's tests identify nodes by numbers.

@@ -11,6 +11,7 @@ use super::{
     table::{self, CLUSTER, COMMITTED, LOG, META, PURGED, SNAPSHOT, VOTE},
 };
 use crate::{
+    history::History,
     ids::ClusterUid,
     lock::lock,
     raft::{Peer, SnapshotMeta, Vote},
@@ -44,7 +45,7 @@ impl Disk {
     ) -> io::Result<()> {
         self.reset(era, |write| {
             put_cluster(write, cluster)?;
-            snapshot::save(write, meta, state)?;
+            snapshot::save(write, meta, History::default(), state)?;
             let mut table = write.open_table(META)?;
             table::put_meta(&mut table, VOTE, vote)?;
             if let Some(last) = &meta.last_log_id {

@@ -23,9 +23,10 @@ use super::{
     tail::DiskWriter,
 };
 use crate::{
+    ids::ClusterUid,
     limits::MAX_BATCH_BYTES,
     lock::lock,
-    raft::{Entry, LogId, Types, Vote},
+    raft::{Entry, LogId, Types, Vote, term},
 };
 
 /// The log storage for the library.
@@ -63,6 +64,26 @@ impl Disk {
             Some(committed) => Ok(Some(committed)),
             None => table::get_meta(&read.open_table(META)?, COMMITTED),
         })
+    }
+
+    /// Raises the committed position to what the watermark and a bulk with entries up to `applied` prove (D8).
+    pub(crate) fn recall_committed(&self, cluster: ClusterUid, applied: u64) -> io::Result<()> {
+        let id_at =
+            |index: u64| self.entries(index..=index, 0).map(|entries| entries.first().map(|entry| entry.log_id));
+        let noted = match self.watermark().and_then(|watermark| watermark.committed(cluster)) {
+            Some(noted) => id_at(noted.index)?.filter(|own| *own == noted),
+            None => None,
+        };
+        // A bulk may have come from another node, and the log may have an entry at its index that never was committed. An entry of
+        // the newest leader is the committed one.
+        let voted_term = self.vote()?.map(|vote| vote.leader_id.term);
+        let in_bulk = id_at(applied)?.filter(|own| applied > 0 && Some(term(own)) == voted_term);
+        let (proven, stored) = (noted.max(in_bulk), self.committed()?);
+        let mut unsaved = lock(&self.committed);
+        if proven > stored.max(*unsaved) {
+            *unsaved = proven;
+        }
+        Ok(())
     }
 
     fn purged(&self) -> io::Result<Option<LogId>> {
@@ -161,6 +182,17 @@ fn begins_at(start: Bound<u64>, first: u64) -> bool {
 }
 
 impl LogStore {
+    /// The index of the last entry, if it can be read.
+    pub(crate) fn last_index(&self) -> Option<u64> {
+        // Read the tail first: an entry that has left it by then is on the disk.
+        self.0.tail.last_index().or_else(|| Some(self.0.disk.last_log_id().ok()??.index))
+    }
+
+    /// The entry at an index, if the log has it and it can be read.
+    pub(crate) fn entry(&self, index: u64) -> Option<Entry> {
+        self.entries(index..=index, 0).ok()?.pop()
+    }
+
     /// The entries in a range, up to `limit` bytes but at least one.
     fn entries(&self, range: impl RangeBounds<u64>, limit: usize) -> io::Result<Vec<Entry>> {
         let (start, end) = (range.start_bound().cloned(), range.end_bound().cloned());

@@ -45,7 +45,7 @@ use self::{
     journal::{Entries, Journal, JournalMark},
     source::StorageSource,
 };
-pub(crate) use self::{fault::StoreError, log::LogStore, open::OpenedDisk, tail::DiskWriter};
+pub(crate) use self::{fault::StoreError, log::LogStore, open::OpenedDisk, tail::DiskWriter, watermark::Watermark};
 pub use self::{
     format::{FILE, JOURNAL, WATERMARK},
     open::cluster_in,
@@ -160,6 +160,11 @@ impl Disk {
 
     pub(crate) fn path(&self) -> &Path {
         &self.path
+    }
+
+    /// Returns the watermark, if the files have one.
+    pub(crate) fn watermark(&self) -> Option<Watermark> {
+        lock(&self.journal).watermark.clone()
     }
 
     /// Returns the first failure, if there was one.

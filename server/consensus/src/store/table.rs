@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | `meta` | one of the names below | see there |
 //! | `log` | index | the entry |
-//! | `snapshot` | 0 | its metadata, size and checksum |
+//! | `snapshot` | 0 | its metadata, size, checksum and history |
 //! | `snapshot` | 1, 2, ... | its pieces, in order |
 
 use redb::{ReadableTable, Table, TableDefinition};

@@ -71,6 +71,10 @@ struct PendingEntry {
 }
 
 impl Tail {
+    pub(super) fn last_index(&self) -> Option<u64> {
+        lock(&self.state).entries.keys().next_back().copied()
+    }
+
     /// Returns the unwritten entries of a range, each with its size.
     pub(super) fn entries(&self, range: impl RangeBounds<u64>) -> Vec<(Entry, usize)> {
         let state = lock(&self.state);

@@ -4,8 +4,10 @@
 //! acknowledged one. The watermark is written after each sync, so it is never ahead of intact files. It needs no sync
 //! itself: an old one only proves less. The caller may keep a second copy elsewhere, which shows when all files of the
 //! database are replaced together.
+//!
+//! A second record in the file notes the last committed entry, also without a sync (D8).
 
-use std::sync::Arc;
+use std::{io, sync::Arc};
 
 use quorate_core::types::NodeId;
 use quorate_paged_store::Files;
@@ -16,14 +18,21 @@ use super::{
     format::{JOURNAL, WATERMARK},
     frame,
 };
+use crate::{
+    ids::ClusterUid,
+    raft::{LogId, log_id, term},
+};
 
 /// The generation of the journal, which rises with each sync of the database, and the number of its frames.
 pub type Position = (u64, u32);
 
-/// Bytes of the file: checksum, generation and frames.
-const FILE_BYTES: usize = 16;
+/// Bytes of the first record: checksum, generation and frames.
+const POSITION_BYTES: usize = 16;
+/// Bytes of the second record: checksum, term and index.
+const NOTE_BYTES: usize = 20;
 
-pub(super) struct Watermark {
+#[derive(Clone)]
+pub(crate) struct Watermark {
     pub file: Arc<dyn StorageBackend>,
     pub node: NodeId,
 }
@@ -35,10 +44,24 @@ impl Watermark {
     }
 
     pub(super) fn position(&self) -> Option<Position> {
-        let mut bytes = [0; FILE_BYTES];
+        let mut bytes = [0; POSITION_BYTES];
         self.file.read(0, &mut bytes).ok()?;
         let (generation, frames) = frame::unpack(WATERMARK, &self.node.0, &bytes).ok()?.split_first_chunk()?;
         Some((u64::from_le_bytes(*generation), u32::from_le_bytes(frames.try_into().ok()?)))
+    }
+
+    /// Notes that this entry of a cluster's log is committed. Blocks.
+    pub(crate) fn note_committed(&self, cluster: ClusterUid, id: &LogId) -> io::Result<()> {
+        let body = [term(id).to_le_bytes(), id.index.to_le_bytes()].concat();
+        self.file.write(POSITION_BYTES as u64, &frame::pack(WATERMARK, &cluster.0, &body)).map_err(io::Error::other)
+    }
+
+    /// Returns the entry of this cluster's log that was last noted as committed.
+    pub(super) fn committed(&self, cluster: ClusterUid) -> Option<LogId> {
+        let mut bytes = [0; NOTE_BYTES];
+        self.file.read(POSITION_BYTES as u64, &mut bytes).ok()?;
+        let (term, index) = frame::unpack(WATERMARK, &cluster.0, &bytes).ok()?.split_first_chunk()?;
+        Some(log_id(u64::from_le_bytes(*term), u64::from_le_bytes(index.try_into().ok()?)))
     }
 }
 

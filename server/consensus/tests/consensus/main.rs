@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod cluster;
+mod contradictions;
 mod damage;
 mod disk;
 mod messages;

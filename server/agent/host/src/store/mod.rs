@@ -37,6 +37,8 @@ use crate::clock::wall;
 pub const FILE: &str = "identity.quorate";
 /// Beginning of the name of a folder with data that the node no longer uses.
 pub const SET_ASIDE_PREFIX: &str = "set-aside-";
+/// End of the name of such a folder if the cluster has lost changes that are in it.
+pub const LOST_WRITES_SUFFIX: &str = "-lost-writes";
 /// Maximum number of former members whose last starts are stored.
 const MAX_FORMER_MEMBERS: usize = 64;
 /// The magic bytes and the format version of the file.
@@ -154,10 +156,22 @@ pub fn reserve(dir: &Path, cluster: &str, name: &NodeName) -> Result<impl Sized 
 /// # Errors
 /// [`StoreError`]. Each old file is then in the data folder, or in the set-aside folder.
 pub fn renew_identity(dir: &Path, cluster: &str, name: &NodeName, newest: u64) -> Result<PathBuf, StoreError> {
+    set_aside(dir, cluster, name, newest, "")
+}
+
+/// Renews the identity like [`renew_identity`], because the cluster contradicts its data. The name of the folder says so.
+///
+/// # Errors
+/// Those of [`renew_identity`].
+pub fn keep_lost_writes(dir: &Path, cluster: &str, name: &NodeName) -> Result<PathBuf, StoreError> {
+    set_aside(dir, cluster, name, 0, LOST_WRITES_SUFFIX)
+}
+
+fn set_aside(dir: &Path, cluster: &str, name: &NodeName, newest: u64, suffix: &str) -> Result<PathBuf, StoreError> {
     let _lock = FolderLock::acquire(dir)?;
     let identity = load(dir, cluster, name).ok().flatten().and_then(|body| body.durable.cluster);
     let cluster_uid = identity.or_else(|| quorate_consensus::cluster_in(dir)).or_else(|| cluster_of_values(dir));
-    let set_aside = dir.join(format!("{SET_ASIDE_PREFIX}{}", wall().0));
+    let set_aside = dir.join(format!("{SET_ASIDE_PREFIX}{}{suffix}", wall().0));
     disk::make_folder(&set_aside)?;
     for file in
         [FILE, quorate_consensus::FILE, quorate_consensus::JOURNAL, quorate_consensus::WATERMARK, quorate_values::FILE]

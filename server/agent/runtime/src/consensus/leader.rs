@@ -43,9 +43,13 @@ impl LeaderHandler {
         self.permits.try_acquire().map_err(|_| RequestError::NotDone(Obstacle::Busy))
     }
 
-    pub async fn propose(self, entry: Vec<u8>) -> Reply {
-        let _permit = self.acquire()?;
-        self.consensus.propose(entry).await.map(Response::Applied).map_err(log_error)
+    /// Proposes an entry. The attempt begins at once.
+    pub fn propose(self, entry: Vec<u8>) -> impl Future<Output = Reply> {
+        let attempt = self.consensus.begin_attempt();
+        async move {
+            let _permit = self.acquire()?;
+            self.consensus.propose_as(attempt, entry, None).await.map(Response::Applied).map_err(log_error)
+        }
     }
 
     pub async fn admit(self, request: pb::AdmissionRequest) -> Reply {

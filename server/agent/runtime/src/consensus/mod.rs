@@ -15,7 +15,11 @@ mod machine;
 mod registry;
 mod request;
 
-use std::{io, sync::Arc, time::Duration};
+use std::{
+    io,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use futures_util::{FutureExt, future::BoxFuture};
 use quorate_agent_host::{
@@ -75,6 +79,7 @@ pub struct ConsensusHandle {
     epoch: watch::Receiver<Epoch>,
     /// Whether the disk under the database fails.
     is_failing: bool,
+    contradiction: Arc<OnceLock<u64>>,
     /// A fact that is held back until the changed rules are delivered.
     held_back: Option<Fact>,
     problems: Problems,
@@ -104,6 +109,8 @@ pub enum ConsensusOutput {
     Fact(Fact),
     /// A file is damaged, so the node must start again and set it aside.
     Damaged,
+    /// The cluster has lost changes that this node has.
+    Contradicted,
     /// Nothing that the core needs to know.
     Nothing,
 }
@@ -168,6 +175,7 @@ impl ConsensusHandle {
             rules,
             epoch,
             is_failing: false,
+            contradiction: Arc::default(),
             held_back: None,
             problems,
             values,
@@ -198,6 +206,22 @@ impl ConsensusHandle {
     #[must_use]
     pub fn applied_index(&self) -> u64 {
         self.consensus.applied_index()
+    }
+
+    /// Returns the cell for the index of an entry at which the cluster contradicts this node (D8). It outlives the driver.
+    #[must_use]
+    pub fn contradiction(&self) -> Arc<OnceLock<u64>> {
+        self.contradiction.clone()
+    }
+
+    /// Has the log compared with that of the primary, unless a leader continues it.
+    pub fn compare_with(&self, primary: NodeId) {
+        self.consensus.compare_with(primary);
+    }
+
+    /// Makes later reads wait for the changes that this node holds now.
+    pub fn abandon_attempts(&self) {
+        self.consensus.abandon_attempts();
     }
 
     /// Installs the issuer that answers admission requests.
@@ -232,7 +256,11 @@ impl ConsensusHandle {
     pub fn execute(&mut self, order: Order) {
         match order {
             Order::Deliver { from, message } => self.consensus.deliver(from, message),
-            Order::Unreachable { peer } => self.consensus.unreachable(peer),
+            Order::Unreachable { peer } => {
+                // The callers of that node get no outcome any more.
+                self.abandon_attempts();
+                self.consensus.unreachable(peer);
+            }
             Order::Campaign => self.consensus.campaign(),
             Order::Transfer { to } => self.consensus.transfer(to),
             order => {
@@ -286,6 +314,7 @@ impl ConsensusHandle {
                     tracing::error!("{reason}; the agent starts again to repair it");
                     ConsensusOutput::Damaged
                 }
+                Event::Contradicted { index } => self.on_contradicted(index),
                 Event::Recovered => {
                     self.problems.end(Subject::Database, "");
                     self.is_failing = false;
@@ -297,6 +326,16 @@ impl ConsensusHandle {
             Some(response) = self.responses.1.recv() => ConsensusOutput::Response(response),
             else => std::future::pending().await,
         }
+    }
+
+    fn on_contradicted(&self, index: u64) -> ConsensusOutput {
+        let index = self.contradiction.get_or_init(|| index);
+        let text = format!(
+            "the cluster has lost confirmed changes that this node has: their logs differ at entry {index}. The node keeps its copy, \
+             and does not vote with it"
+        );
+        self.problems.begin(Subject::Database, "contradicted", text);
+        ConsensusOutput::Contradicted
     }
 
     /// Delivers changed rules before a fact, so that a new primary knows all duties and decisions before its grant.

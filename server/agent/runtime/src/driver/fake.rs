@@ -107,6 +107,7 @@ impl FakeDriver {
         }));
         let handle = Handle {
             requests: sender,
+            notices: <_>::default(),
             view: view.subscribe(),
             departure: departure.subscribe(),
             quorum: watch::channel(QuorumState::default()).1,

@@ -27,6 +27,7 @@ use tokio::{
 };
 
 use super::{
+    abandon::{AbandonNotice, PendingNotices},
     cluster_event::{QuorumState, Subscription, ViewHistory},
     coordination::{CommitPosition, NodeReader, PendingCall, ReplySender},
     cursor::ViewCursor,
@@ -156,6 +157,7 @@ impl Drop for Participation {
 #[derive(Clone, Debug)]
 pub struct Handle {
     pub(super) requests: mpsc::Sender<Request>,
+    pub(super) notices: PendingNotices,
     pub(super) view: watch::Receiver<ViewStatus>,
     pub(super) departure: watch::Receiver<Departure>,
     pub(super) quorum: watch::Receiver<QuorumState>,
@@ -199,21 +201,26 @@ impl Handle {
     }
 
     async fn send(&self, to: Option<NodeName>, is_change: bool, request: requests::Request) -> Reply {
-        // Only a fenced write needs the leader's driver, which knows the holders of names.
+        // Only a fenced write needs the leader's driver, which knows the holders of names. No request may overtake
+        // the notice that such a write was abandoned.
         let is_fenced =
             |request: &ValuesRequest| matches!(request, ValuesRequest::Change(write) if !write.held.is_empty());
         match (request, &self.values) {
             (requests::Request::Values(request, author), Some(values))
-                if to.is_none() && !is_fenced(&request) && values.is_leader() =>
+                if to.is_none() && !is_fenced(&request) && values.is_leader() && self.notices.is_empty() =>
             {
                 Box::pin(values.serve(*request, author, None)).await
             }
             (request, _) => {
                 let (reply, response) = oneshot::channel();
                 let stopping = || RequestError::NotDone(Obstacle::Stopping);
+                let is_for_log = is_change && to.is_none();
                 self.requests.send(Request::Send { to, request, reply }).await.map_err(|_| stopping())?;
+                let notice = AbandonNotice(is_for_log.then_some(self));
+                let response = response.await;
+                notice.cancel();
                 // The driver may have passed the request on before it stopped.
-                response.await.unwrap_or(Err(if is_change { RequestError::OutcomeUnknown } else { stopping() }))
+                response.unwrap_or(Err(if is_change { RequestError::OutcomeUnknown } else { stopping() }))
             }
         }
     }

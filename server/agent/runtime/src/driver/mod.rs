@@ -12,6 +12,7 @@
 //!   handles ----+
 //! ```
 
+mod abandon;
 mod cluster_event;
 mod coordination;
 mod cursor;
@@ -136,7 +137,7 @@ pub enum DriverExit {
     Cancelled,
     /// Nothing can be made durable any more.
     StorageFailed,
-    /// A file of the database or the values is damaged.
+    /// A file of the database or the values is damaged, or the cluster [contradicts](ConsensusHandle::contradiction) it.
     Damaged,
     /// The node was the seat of a cluster, and this agent no longer leads that cluster.
     Over,
@@ -233,6 +234,7 @@ impl<T: Connections> Driver<T> {
         };
         let handle = Handle {
             requests: sender,
+            notices: <_>::default(),
             view: driver.view.subscribe(),
             departure: driver.departure.subscribe(),
             quorum: driver.quorum.subscribe(),
@@ -313,7 +315,11 @@ impl<T: Connections> Driver<T> {
                     self.handle(Event::Command(Command::SendResponse { to, number, body }));
                 }
                 ConsensusOutput::Damaged => return Some(DriverExit::Damaged),
-                ConsensusOutput::Nothing => {}
+                // A seat has no folder to set aside. It keeps its copy in place, and no longer votes on changes.
+                ConsensusOutput::Contradicted if matches!(self.storage, NodeStorage::Folder(_)) => {
+                    return Some(DriverExit::Damaged);
+                }
+                ConsensusOutput::Contradicted | ConsensusOutput::Nothing => {}
             },
             Some((source, addresses)) = self.discovered.recv() => {
                 self.handle(Event::Discovered { source, addresses });
@@ -429,6 +435,10 @@ impl<T: Connections> Driver<T> {
                 self.metrics.record_publication(&publication);
                 if let Publication::Quorum { granted, lack } = &publication {
                     self.quorum.send_replace(QuorumState { granted: granted.clone(), lack: lack.clone() });
+                    if let Some(grant) = granted.as_ref().and_then(|_| self.node.quorum_status(self.clock.now()).grant)
+                    {
+                        self.consensus.compare_with(grant.primary.id);
+                    }
                 }
                 if let Publication::Recovery(quorate_core::recovery::RecoveryUpdate::Failure(kind, unit)) = &publication
                 {

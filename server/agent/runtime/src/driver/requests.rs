@@ -9,7 +9,8 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::Driver;
 use crate::requests::{
-    Obstacle, Reply, Request, RequestError, ValuesRequest, decode_reply, decode_request, encode_reply, encode_request,
+    Obstacle, Reply, Request, RequestError, Response, ValuesRequest, decode_reply, decode_request, encode_reply,
+    encode_request,
 };
 
 /// Maximum number of queued requests of one kind.
@@ -81,6 +82,10 @@ impl<T: Connections> Driver<T> {
             Request::Values(request, author) => self.serve_values(*request, author, requester, sender),
             Request::Recovery(request) => self.serve_recovery(request, requester),
             Request::Access(request) => self.reply_later(requester, dispatch(&self.access, request)),
+            Request::Abandon => {
+                self.consensus.abandon_attempts();
+                self.reply(requester, Ok(Response::Applied(Vec::new())));
+            }
             Request::Program(request) => self.reply_later(requester, dispatch(&self.program, request)),
         }
     }

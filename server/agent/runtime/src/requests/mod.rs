@@ -38,6 +38,8 @@ pub enum Request {
     Admission(Box<pb::AdmissionRequest>),
     /// Reads the program of a member, or restarts it.
     Program(pb::ProgramRequest),
+    /// Tells the leader that the caller of an earlier change has left, so that later reads wait for its outcome (D9).
+    Abandon,
 }
 
 /// A response of any kind.

@@ -33,6 +33,16 @@ pub enum ValuesRequest {
 }
 
 impl ValuesRequest {
+    /// Returns whether the request goes into the log.
+    #[must_use]
+    pub fn is_change(&self) -> bool {
+        match self {
+            Self::Change(_) => true,
+            Self::Etcd(request) => request.is_change(),
+            _ => false,
+        }
+    }
+
     /// Returns whether the request is a read that takes the thread of its task only a moment.
     #[must_use]
     pub fn is_short_read(&self) -> bool {

@@ -25,7 +25,7 @@ const MAX_REPLY_BYTES: usize = quorate_proto::codec::MAX_BYTES / 2;
 /// The reply to a request of a later release, which another node may know.
 const UNKNOWN_KIND: RequestError = RequestError::NotDone(Obstacle::NotLeader);
 
-/// Encodes a request, with the term of its sender.
+/// Encodes a request, with the term of its sender. [`Request::Abandon`] asks for nothing, and is the empty message.
 #[must_use]
 pub fn encode_request(request: Request, sender: Option<VoterTerm>) -> Vec<u8> {
     use leader_request::Kind;
@@ -37,6 +37,7 @@ pub fn encode_request(request: Request, sender: Option<VoterTerm>) -> Vec<u8> {
         Request::Access(request) => Kind::Access(request),
         Request::Admission(request) => Kind::Admission(*request),
         Request::Program(request) => Kind::Program(request),
+        Request::Abandon => return Vec::new(),
     };
     let sender = sender.map(|VoterTerm { id, term }| pb::VoterTerm { node_id: id.0.to_vec(), term });
     pb::LeaderRequest { kind: Some(kind), sender }.encode_to_vec()
@@ -48,6 +49,9 @@ pub fn encode_request(request: Request, sender: Option<VoterTerm>) -> Vec<u8> {
 /// The reply to a request that is malformed or unknown.
 pub fn decode_request(bytes: &[u8]) -> Result<(Request, Option<VoterTerm>), RequestError> {
     use leader_request::Kind;
+    if bytes.is_empty() {
+        return Ok((Request::Abandon, None));
+    }
     let pb::LeaderRequest { kind, sender } = pb::LeaderRequest::decode(bytes).map_err(malformed)?;
     let sender = sender.and_then(|from| Some(VoterTerm { id: NodeId(from.node_id.try_into().ok()?), term: from.term }));
     let request = match kind.ok_or(UNKNOWN_KIND)? {
@@ -238,7 +242,9 @@ mod tests {
     #[test]
     fn malformed_request_and_oversized_response_are_internal_errors() {
         assert!(matches!(decode_request(&[0xff]), Err(RequestError::Internal(_))));
-        assert_eq!(decode_request(&[]), Err(UNKNOWN_KIND));
+        let without_kind = pb::LeaderRequest { kind: None, sender: Some(pb::VoterTerm::default()) };
+        assert_eq!(decode_request(&without_kind.encode_to_vec()), Err(UNKNOWN_KIND));
+        assert_eq!(decode_request(&encode_request(Request::Abandon, None)), Ok((Request::Abandon, None)));
         let large = encode_reply(Ok(Response::Program(vec![0; MAX_REPLY_BYTES])));
         assert!(matches!(decode_reply(Ok(large)), Err(RequestError::Internal(_))));
     }

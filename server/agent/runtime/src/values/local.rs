@@ -9,7 +9,7 @@ use std::{
 use prost::Message;
 use quorate_agent_host::clock::wall;
 use quorate_agent_wire as wire;
-use quorate_consensus::{Consensus, Machine, VoterTerm, WeakConsensus};
+use quorate_consensus::{Attempt, Consensus, Machine, VoterTerm, WeakConsensus};
 use quorate_core::{
     database::Rules,
     types::{Features, Instant},
@@ -108,7 +108,8 @@ impl<M: Machine> LocalValues<M> {
             ValuesRequest::Read(query) => self.write_queue.enter(Scope::of_query(query), false),
             _ => self.write_queue.enter(Scope::default(), false),
         };
-        Arc::clone(self).respond(request, author, sender, guard)
+        let attempt = self.consensus().ok().filter(|_| request.is_change()).map(|consensus| consensus.begin_attempt());
+        Arc::clone(self).respond(request, author, sender, (guard, attempt))
     }
 
     async fn respond(
@@ -116,7 +117,7 @@ impl<M: Machine> LocalValues<M> {
         request: ValuesRequest,
         author: Option<pb::Author>,
         sender: Option<VoterTerm>,
-        guard: QueueGuard,
+        (guard, attempt): (QueueGuard, Option<Attempt>),
     ) -> Reply {
         let access = self.rules.borrow().access.clone();
         if author.as_ref().is_some_and(|author| author.rules_revision < access.revision) {
@@ -127,7 +128,8 @@ impl<M: Machine> LocalValues<M> {
         Ok(Response::Values(match request {
             ValuesRequest::Change(write) => {
                 let writer = account.map(|account| (account.clone(), access.limits(&account)));
-                ValuesResponse::Change(self.change(ValuesChange { writer, ..write.change }, author, guard).await?)
+                let change = ValuesChange { writer, ..write.change };
+                ValuesResponse::Change(self.change(change, author, guard, attempt).await?)
             }
             ValuesRequest::Read(query) => {
                 self.confirm_leadership(sender).await?;
@@ -140,7 +142,7 @@ impl<M: Machine> LocalValues<M> {
             ),
             ValuesRequest::Lease(query) => ValuesResponse::Lease(self.lease(query, account.unwrap_or_default()).await?),
             ValuesRequest::Etcd(request) => {
-                ValuesResponse::Etcd(Box::pin(self.serve_etcd(request, author, sender)).await?)
+                ValuesResponse::Etcd(Box::pin(self.serve_etcd(request, author, sender, attempt)).await?)
             }
             ValuesRequest::LogEnd(_) => ValuesResponse::LogEnd(self.consensus()?.log_end().unwrap_or_default()),
             ValuesRequest::HasSpace(_) => ValuesResponse::HasSpace(self.space.state(&self.store).await),
@@ -152,19 +154,22 @@ impl<M: Machine> LocalValues<M> {
         change: ValuesChange,
         author: Option<pb::Author>,
         guard: QueueGuard,
+        attempt: Option<Attempt>,
     ) -> Result<Outcome, RequestError> {
         if let Some(refusal) = self.refusal(&change, author.is_some()).await? {
+            drop(attempt);
             // An earlier attempt may have made the change (C2).
             self.confirm_leadership(None).await?;
             let first = self.with_machine(move |machine, tables| machine.stored_outcome(tables, &change));
             return Ok(first.await?.unwrap_or(refusal));
         }
-        let outcome = self.propose(Kind::Values(wire::values::change_to_pb(&change)), author).await;
+        let kind = Kind::Values(wire::values::change_to_pb(&change));
+        let outcome = self.append(kind, author, attempt, None).await.and_then(outcome);
         if outcome == Err(RequestError::OutcomeUnknown) && change.fence.is_some() {
             // Later requests wait until an empty change has followed this one, or another node leads.
             tokio::spawn(async move {
                 while let Err(RequestError::OutcomeUnknown | RequestError::NotDone(Obstacle::NoQuorum)) =
-                    self.propose(Kind::Values(pb::ValuesChange::default()), None).await
+                    self.propose(Kind::Values(pb::ValuesChange::default())).await
                 {
                     sleep(RETRY_DELAY).await;
                 }
@@ -248,9 +253,9 @@ impl<M: Machine> LocalValues<M> {
         read_blocking(&self.store, |store| store.with_machine(call)).await.map_err(read_error)
     }
 
-    pub(super) async fn propose(&self, kind: Kind, author: Option<pb::Author>) -> Result<Outcome, RequestError> {
-        let applied::Kind::Values(outcome) = self.append(kind, author, None).await? else { return Err(unexpected()) };
-        wire::values::outcome(outcome).map_err(|_| unexpected())
+    /// Makes a change of the agent's own.
+    pub(super) async fn propose(&self, kind: Kind) -> Result<Outcome, RequestError> {
+        self.append(kind, None, None, None).await.and_then(outcome)
     }
 
     /// Appends an entry to the log, and returns its result. Without a time limit, that of the log applies.
@@ -258,19 +263,23 @@ impl<M: Machine> LocalValues<M> {
         &self,
         kind: Kind,
         author: Option<pb::Author>,
+        attempt: Option<Attempt>,
         limit: Option<Duration>,
     ) -> Result<applied::Kind, RequestError> {
         let entry = pb::Change { unix_millis: wall().0, author, kind: Some(kind) }.encode_to_vec();
-        let result = match limit {
-            Some(limit) => self.consensus()?.propose_within(entry, limit).await,
-            None => self.consensus()?.propose(entry).await,
-        };
-        let result = result.map_err(log_error)?;
+        let consensus = self.consensus()?;
+        let attempt = attempt.unwrap_or_else(|| consensus.begin_attempt());
+        let result = consensus.propose_as(attempt, entry, limit).await.map_err(log_error)?;
         match pb::Applied::decode(result.as_slice()).ok().and_then(|applied| applied.kind) {
             Some(applied::Kind::Outdated(revision)) => Err(RequestError::Refused(revision)),
             applied => applied.ok_or_else(unexpected),
         }
     }
+}
+
+fn outcome(applied: applied::Kind) -> Result<Outcome, RequestError> {
+    let applied::Kind::Values(outcome) = applied else { return Err(unexpected()) };
+    wire::values::outcome(outcome).map_err(|_| unexpected())
 }
 
 /// Converts a read error. A node whose store fails reports that and stops leading, so a retry reaches another node.

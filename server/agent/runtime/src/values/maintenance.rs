@@ -66,7 +66,7 @@ impl<M: Machine> LocalValues<M> {
             } else if timeout(RESTORE_TIMEOUT, usage.wait_for(|usage| usage.staged_bytes != staged)).await.is_err() {
                 // An empty restore replaces the abandoned one. This fails at all nodes but the leader, and each tries
                 // again later.
-                let _ = self.propose(Kind::StagedValues(StagedValues::default()), None).await;
+                let _ = self.propose(Kind::StagedValues(StagedValues::default())).await;
             }
         }
     }
@@ -95,9 +95,7 @@ impl<M: Machine> LocalValues<M> {
                 self.confirm_leadership(None).await?;
             }
             match self.with_machine(move |machine, tables| machine.poll(tables, leadership(), is_full)).await? {
-                Poll::Due(cleanup) => {
-                    self.propose(Kind::ValuesCleanup(wire::values::cleanup_to_pb(cleanup)), None).await?
-                }
+                Poll::Due(cleanup) => self.propose(Kind::ValuesCleanup(wire::values::cleanup_to_pb(cleanup))).await?,
                 Poll::Wait(next) => return Ok(next),
             };
         }

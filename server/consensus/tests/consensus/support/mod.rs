@@ -2,6 +2,7 @@
 
 #![allow(dead_code)]
 
+pub mod bulk;
 pub mod disk;
 pub mod seeds;
 
@@ -17,7 +18,7 @@ use std::{
 };
 
 use quorate_consensus::{
-    ClusterUid, Consensus, Event, Machine, NodeId, OpenError, Options, ProposeError, State, Voter,
+    Bulk, ClusterUid, Consensus, Event, Machine, NodeId, OpenError, Options, ProposeError, State, Voter,
 };
 use tokio::{sync::mpsc, task::JoinHandle};
 
@@ -30,6 +31,8 @@ pub struct RecordingMachine {
     pub changes: Vec<Vec<u8>>,
     /// Changes wait while this is locked.
     pub pause: Arc<tokio::sync::Mutex<()>>,
+    /// The last index in its bulk, if it has one.
+    pub bulk_index: Option<u64>,
 }
 
 impl Machine for RecordingMachine {
@@ -39,6 +42,10 @@ impl Machine for RecordingMachine {
         }
         self.changes.push(change.to_vec());
         Ok(format!("{}", self.changes.len()).into_bytes())
+    }
+
+    fn bulk(&self) -> Option<Arc<dyn Bulk>> {
+        self.bulk_index.map(|index| Arc::new(bulk::FixedBulk(index)) as _)
     }
 
     fn snapshot(&self) -> Vec<u8> {
@@ -143,6 +150,7 @@ pub struct EventLog {
     pub state_count: usize,
     pub failure: Option<String>,
     pub recoveries: usize,
+    pub contradiction: Option<u64>,
 }
 
 /// Carries messages between nodes.
@@ -181,6 +189,10 @@ impl Network {
             }
             Event::Failed { reason } => log.failure = Some(reason),
             Event::Damaged { .. } => {}
+            Event::Contradicted { index } => {
+                log.contradiction = Some(index);
+                log.failure = Some(format!("contradicted at entry {index}"));
+            }
             Event::Recovered => log.recoveries += 1,
             Event::Send { to, message } => {
                 self.max_message_bytes.fetch_max(message.len() as u64, Ordering::Relaxed);
@@ -262,9 +274,12 @@ impl Cluster {
     }
 
     pub async fn try_open(&mut self, number: u8) -> Result<(), OpenError> {
+        self.try_open_with(number, RecordingMachine::default()).await
+    }
+
+    pub async fn try_open_with(&mut self, number: u8, machine: RecordingMachine) -> Result<(), OpenError> {
         let folder = self.folder(number);
-        let (node, events) =
-            Consensus::open(&folder, voter(number), RecordingMachine::default(), self.options.clone()).await?;
+        let (node, events) = Consensus::open(&folder, voter(number), machine, self.options.clone()).await?;
         self.tasks.insert(number, self.network.attach(number, &node, events));
         self.nodes.insert(number, node);
         Ok(())

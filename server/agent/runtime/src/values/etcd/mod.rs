@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 
 use prost::Message;
 use quorate_agent_wire::etcd as wire;
-use quorate_consensus::{Machine, VoterTerm};
+use quorate_consensus::{Attempt, Machine, VoterTerm};
 use quorate_core::{
     types::Features,
     values::etcd::{ChangeKind, Error, LeaseUser},
@@ -37,6 +37,7 @@ impl<M: Machine> LocalValues<M> {
         request: pb::EtcdRequest,
         author: Option<pb::Author>,
         sender: Option<VoterTerm>,
+        attempt: Option<Attempt>,
     ) -> Answer {
         let account = author.as_ref().map(|author| Arc::<str>::from(&*author.account)).unwrap_or_default();
         let kind = request.kind.ok_or(RequestError::NotDone(Obstacle::NotLeader))?;
@@ -45,7 +46,7 @@ impl<M: Machine> LocalValues<M> {
         }
         let found = match kind {
             Kind::Piece(query) => return Ok(self.payloads.piece(query)),
-            Kind::Change(change) => self.change_keys(change, author).await?,
+            Kind::Change(change) => self.change_keys(change, author, attempt).await?,
             Kind::Lease(_) | Kind::ListLeases(_) if self.store().usage().etcd.is_incomplete => Err(Error::Incomplete),
             Kind::Lease(query) => self.key_lease(query, account).await?,
             Kind::ListLeases(is_restricted) => self.key_leases(is_restricted, account).await?,
@@ -83,7 +84,12 @@ impl<M: Machine> LocalValues<M> {
         }
     }
 
-    async fn change_keys(&self, mut change: pb::EtcdChange, author: Option<pb::Author>) -> Result<Found, RequestError> {
+    async fn change_keys(
+        &self,
+        mut change: pb::EtcdChange,
+        author: Option<pb::Author>,
+        attempt: Option<Attempt>,
+    ) -> Result<Found, RequestError> {
         // Voters without the feature would skip the entry.
         if !self.uses(Features::ETCD_KEYS) {
             return Err(RequestError::NotDone(Obstacle::Busy));
@@ -100,7 +106,9 @@ impl<M: Machine> LocalValues<M> {
             read_blocking(self.store(), Store::release_reserve_if_full).await;
         }
         let limit = if kind.is_short() { SHORT_CHANGE_TIMEOUT } else { LONG_CHANGE_TIMEOUT };
-        let applied::Kind::Etcd(receipt) = self.append(change::Kind::Etcd(change), author, Some(limit)).await? else {
+        let applied::Kind::Etcd(receipt) =
+            self.append(change::Kind::Etcd(change), author, attempt, Some(limit)).await?
+        else {
             return Err(unexpected());
         };
         let (receipt, txn) = match (wire::receipt(receipt), kind) {
