@@ -31,7 +31,7 @@ use self::access::ACCESS_EXAMPLES;
 pub use self::access::{AccessAction, AccessArgs, CertificateAction, GrantArgs, KeyAction, SpaceAction};
 use self::admission::NODE_EXAMPLES;
 pub use self::admission::NodeAction;
-pub use self::backup::{BackupArgs, ForceArgs, RestoreArgs};
+pub use self::backup::{BackupArgs, ForceArgs, GapArgs, RestoreArgs};
 pub use self::cluster::{
     AgentArgs, DEFAULT_MAX_VOTERS, EvictArgs, ExplainArgs, LeaveArgs, LinksArgs, ReadmitArgs, SettingsArgs,
     SettingsChange, StatusArgs, TopArgs, VotersArgs, VotersChange,
@@ -41,7 +41,7 @@ use self::coordination::{
     WATCH_EXAMPLES,
 };
 pub use self::coordination::{
-    BarrierAction, BindArgs, ElectArgs, EnterArgs, FreeArgs, LockArgs, PrefixArgs, SessionArgs, SessionsArgs,
+    BarrierAction, BindArgs, ElectArgs, EnterArgs, FreeArgs, ListArgs, LockArgs, PrefixArgs, SessionArgs, SessionsArgs,
     SessionsChange,
 };
 #[cfg(test)]
@@ -247,7 +247,7 @@ pub enum Command {
     Elect(ElectArgs),
     /// List names (bindings, locks and elections) with their holders
     #[command(after_help = NAMES_EXAMPLES)]
-    Names(PrefixArgs),
+    Names(ListArgs),
     /// Bind a name to a value while a command runs
     #[command(after_help = BIND_EXAMPLES)]
     Bind(BindArgs),
@@ -296,6 +296,9 @@ pub enum Command {
         /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
+        /// Go on even if the cluster of clusters loses quorum, so that tickets stop in all sites
+        #[arg(long)]
+        end_quorum: bool,
     },
     /// Show the answering agent: version, identity, addresses, configuration
     #[command(after_help = "Examples:\n  quorate agent --endpoint 10.0.0.2:7401")]

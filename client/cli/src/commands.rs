@@ -65,7 +65,7 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
         Command::Man(args) => return man::run(args.all.as_deref()),
         Command::Import(args) => return import::run(Output::new(cli.global.output, cli.global.color), args),
         Command::Backup(args) if args.verify => {
-            return backup::verify(Output::new(cli.global.output, cli.global.color), &args.file);
+            return backup::verify(Output::new(cli.global.output, cli.global.color), args);
         }
         _ => {}
     }
@@ -138,7 +138,7 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
         Command::Maintenance(action) => maintenance::run(app, action).await,
         Command::Fence(action) => fence::run(app, action).await,
         Command::Attribute(action) => attributes::run(app, action).await,
-        Command::Shutdown { yes } => shutdown::run(app, yes, cli.global).await,
+        Command::Shutdown { yes, end_quorum } => shutdown::run(app, yes, end_quorum, cli.global).await,
         Command::Agent(args) => agent::run(app, args).await,
         Command::Leave(args) => membership::leave(app, args).await,
         Command::Evict(args) => membership::evict(app, args).await,

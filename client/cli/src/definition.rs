@@ -153,6 +153,8 @@ fence_on_stop_failure = true
 probe = false
 monitor_timeout = "9s"
 pacemaker_commands = true
+resource_name = "p_web"
+accept_risks = ["lost-writes", "unknown-parameters"]
 
 [services.web.promoted]
 count = 2
@@ -168,6 +170,7 @@ is_promoted = ["/bin/is-up"]
 interval = "4s"
 pre_start = ["/bin/rewind"]
 max_lag = "45s"
+replication = "asynchronous"
 "#;
 
     fn full() -> v1::Service {
@@ -234,6 +237,8 @@ max_lag = "45s"
             probe: Some(false),
             monitor_timeout: span(second * 9),
             pacemaker_commands: true,
+            resource_name: "p_web".to_owned(),
+            accept_risks: vec![v1::Risk::LostWrites.into(), v1::Risk::UnknownParameters.into()],
             promoted: Some(v1::Promotion {
                 count: 2,
                 preferred: texts(&["n2"]),
@@ -248,6 +253,7 @@ max_lag = "45s"
                 interval: span(second * 4),
                 pre_start: texts(&["/bin/rewind"]),
                 max_lag: span(second * 45),
+                replication: v1::Replication::Asynchronous.into(),
             }),
         }
     }
@@ -255,6 +261,12 @@ max_lag = "45s"
     #[test]
     fn every_toml_key_sets_its_field() {
         assert_eq!(read(FULL), full());
+    }
+
+    #[test]
+    fn mistyped_risk_is_refused() {
+        let error = from_toml("test", "[services.db]\naccept_risks = [\"lost-write\"]\n").unwrap_err();
+        assert!(error.contains("lost-writes"), "{error}");
     }
 
     #[test]

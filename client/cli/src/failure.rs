@@ -12,6 +12,9 @@ use thiserror::Error;
 use crate::args::Format;
 use crate::formatting::escape;
 
+/// A read cannot tell whether to repeat a change, because the first attempt may still arrive after that read.
+const REPEAT_ADVICE: &str = "repeat it only if a second time does no harm, or with a condition";
+
 /// The error of a command.
 #[derive(Debug, Error)]
 pub enum Failure {
@@ -26,6 +29,15 @@ pub enum Failure {
         /// The failure of the next step.
         error: Error,
     },
+    /// A call failed, and a flag may help.
+    #[error("{error}; {advice}")]
+    Advised { error: Error, advice: &'static str },
+    /// The command would do a harm that no flag has accepted.
+    #[error("{0}")]
+    Risky(String),
+    /// The command has done its work, but the result lacks data.
+    #[error("{0}")]
+    Incomplete(String),
     /// A call to the source of a copy failed.
     #[error("etcd cannot be read, so nothing was changed: {}", .0.to_string().replace("; the change may have been made", ""))]
     Etcd(Error),
@@ -94,9 +106,12 @@ pub enum Failure {
     Interrupted(Signal),
     /// A signal came before the success of a job was recorded.
     #[error(
-        "{job} succeeded, but another machine may repeat it: a signal came before the cluster confirmed the record"
+        "{job} succeeded, but other machines may take it for failed: a signal came before the cluster confirmed the record"
     )]
     JobNotRecorded { job: String, signal: Signal },
+    /// The run of a job in this period has not succeeded, and must not be repeated.
+    #[error("{0}")]
+    JobFailed(String),
     /// The child command failed, and has printed its own error.
     #[error("the command failed with {0}")]
     Command(u8),
@@ -152,6 +167,16 @@ impl Failure {
         Self::CannotRun { what: format!("cannot run {program:?}: {error}"), exists }
     }
 
+    /// Returns the failure of a read. Unless the read was local, a lack of quorum suggests that.
+    pub fn of_read(error: Error, is_local: bool) -> Self {
+        let may_lack_quorum = matches!(error, Error::Deadline { .. })
+            || matches!(error.reason(), Some(Reason::NotServed | Reason::QuorumLost | Reason::Stale));
+        if is_local || !may_lack_quorum {
+            return error.into();
+        }
+        Self::Advised { error, advice: "without quorum, --local reads the agent's own copy, which may be out of date" }
+    }
+
     /// Writes the failure to standard error and returns the exit code. A reader that has closed the pipe causes no
     /// error.
     pub fn report(&self, format: Format) -> ExitCode {
@@ -172,7 +197,7 @@ impl Failure {
         }
         let line = match format {
             Format::Table if self.outcome_unknown() => {
-                format!("error: {}; check before you repeat it", escape(&self.to_string()))
+                format!("error: {}; {REPEAT_ADVICE}", escape(&self.to_string()))
             }
             Format::Table => format!("error: {}", escape(&self.to_string())),
             Format::Json => self.to_json(),
@@ -185,19 +210,26 @@ impl Failure {
     /// Returns the exit code, as `quorate --help` lists it.
     fn exit_code(&self) -> u8 {
         match self {
-            Self::Call(error) | Self::PlanOutdated(error) | Self::Partial { error, .. } | Self::Etcd(error) => {
-                call_exit_code(error)
-            }
+            Self::Call(error)
+            | Self::PlanOutdated(error)
+            | Self::Partial { error, .. }
+            | Self::Advised { error, .. }
+            | Self::Etcd(error) => call_exit_code(error),
             Self::Usage(_) => 2,
             Self::NotFound(_) => 4,
-            Self::EndsQuorum(_) | Self::UpgradeBlocked(_) | Self::ImportIncomplete(_) | Self::CannotCopy(_) => 5,
+            Self::Risky(_)
+            | Self::EndsQuorum(_)
+            | Self::UpgradeBlocked(_)
+            | Self::ImportIncomplete(_)
+            | Self::CannotCopy(_) => 5,
             Self::LeaveUnconfirmed(_) | Self::NotRecovered(_) => 6,
             Self::NoQuorum => 7,
             Self::NotGranted(_) | Self::NameHeld(_) => 8,
             Self::Lost(_) => 9,
-            Self::NotRunning | Self::ServiceDown(_) => 10,
+            Self::NotRunning | Self::ServiceDown(_) | Self::JobFailed(_) => 10,
             Self::Unhealthy | Self::UpgradeStopped(_) => 11,
             Self::NotAllowed => 12,
+            Self::Incomplete(_) => 13,
             Self::CannotRun { exists: true, .. } => 126,
             Self::CannotRun { exists: false, .. } => 127,
             Self::Command(code) => *code,
@@ -228,8 +260,11 @@ impl Failure {
     }
 
     fn call_error(&self) -> Option<&Error> {
-        if let Self::Call(error) | Self::PlanOutdated(error) | Self::NameHeld(error) | Self::Partial { error, .. } =
-            self
+        if let Self::Call(error)
+        | Self::PlanOutdated(error)
+        | Self::NameHeld(error)
+        | Self::Partial { error, .. }
+        | Self::Advised { error, .. } = self
         {
             Some(error)
         } else {
@@ -316,6 +351,8 @@ mod tests {
         assert_eq!(Failure::NotRecovered(String::new()).exit_code(), 6);
         assert_eq!(Failure::NotRunning.exit_code(), 10);
         assert_eq!(Failure::Unhealthy.exit_code(), 11);
+        assert_eq!(Failure::Risky(String::new()).exit_code(), 5);
+        assert_eq!(Failure::Incomplete(String::new()).exit_code(), 13);
         assert_eq!(Failure::ServiceDown(String::new()).exit_code(), 10);
         assert_eq!(Failure::Call(Error::SeveralEndpoints(3)).exit_code(), 2);
         assert_eq!(Failure::Call(Error::Unavailable { tried: tried() }).exit_code(), 3);

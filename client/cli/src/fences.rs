@@ -5,8 +5,11 @@ use std::time::Duration;
 use quorate::{Client, Error, v1};
 use tokio::time::timeout;
 
+use crate::app::App;
 use crate::edits::held_under;
 use crate::failure::Failure;
+use crate::formatting::escape;
+use crate::risk::{self, Risk};
 use crate::text::coordination::token;
 
 /// Variable with a line `TOKEN CLUSTER PATH` for each grant, the outermost first. Paths have no line breaks.
@@ -63,7 +66,7 @@ pub async fn held_variable_with(
 }
 
 /// Returns the conditions of `--fenced`.
-pub async fn conditions(client: &Client) -> Result<Vec<v1::ValueCondition>, Failure> {
+pub async fn conditions(app: &App, allow_unchecked: bool) -> Result<Vec<v1::ValueCondition>, Failure> {
     let held = env_variable(HELD_VARIABLE).unwrap_or_default();
     let mut fences = held.lines().map(Fence::parse).collect::<Result<Vec<_>, _>>()?;
     // A script may set only these variables.
@@ -71,15 +74,23 @@ pub async fn conditions(client: &Client) -> Result<Vec<v1::ValueCondition>, Fail
     let unlisted =
         name.zip(env_variable("QUORATE_TOKEN").filter(|token| fences.iter().all(|fence| fence.token != token)));
     // A cluster can check only its own grants, not the grants of a level above it.
+    let mut foreign = Vec::new();
     if !fences.is_empty() {
-        let cluster = cluster_identity(client).await?;
-        fences.retain(|fence| fence.belongs_to(&cluster));
+        let cluster = cluster_identity(&app.client).await?;
+        foreign.extend(fences.extract_if(.., |fence| !fence.belongs_to(&cluster)));
     }
     fences.extend(unlisted.iter().map(|(path, token)| Fence { token, cluster: "", path }));
     if fences.is_empty() {
         let text = "--fenced needs QUORATE_LOCK and QUORATE_TOKEN of this cluster, as `quorate lock NAME -- COMMAND` sets them";
         return Err(Failure::Usage(text.to_owned()));
     }
+    let risks = foreign.iter().map(|fence| Risk {
+        kind: "unchecked_grant",
+        text: escape(&format!("'{}' is a grant of another cluster or level, and may have been lost", fence.path)),
+        flag: "--allow-unchecked-grants",
+        is_accepted: allow_unchecked,
+    });
+    risk::check(&app.out, "nothing was changed", risks)?;
     fences.iter().map(|fence| held_under(fence.path, fence.token).map_err(Failure::Usage)).collect()
 }
 

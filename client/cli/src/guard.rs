@@ -12,7 +12,7 @@
 //! | both are killed | the kernel, but not the processes that the command has started |
 
 use std::ffi::{OsStr, OsString};
-use std::io::{self, Write};
+use std::io;
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Command, ExitCode};
@@ -100,7 +100,7 @@ impl Guard {
         let _ = std::fs::write("/proc/self/comm", env!("CARGO_BIN_NAME"));
         adopt_orphans()?;
         self.tie_to_parent(KILL_SIGNAL)?;
-        let mut deadline = self.open_deadline();
+        let mut deadline = self.open_deadline()?;
         if deadline.as_mut().is_some_and(|deadline| deadline.remaining().is_none()) {
             return Ok(KILLED_EXIT_CODE);
         }
@@ -152,12 +152,13 @@ impl Guard {
     }
 
     /// Opens the deadline pipe. The kernel refuses this if the program is setuid or unreadable.
-    fn open_deadline(&self) -> Option<Receiver> {
-        let receiver = Receiver::open(self.deadline.as_ref()?);
-        if let Err(error) = &receiver {
-            let _ = writeln!(io::stderr(), "warning: the command will not be stopped while quorate is paused: {error}");
-        }
-        receiver.ok()
+    fn open_deadline(&self) -> io::Result<Option<Receiver>> {
+        let explain = |error| {
+            io::Error::other(format!(
+                "it could not be stopped while quorate is paused ({error}): make the program quorate readable, and not setuid"
+            ))
+        };
+        self.deadline.as_deref().map(Receiver::open).transpose().map_err(explain)
     }
 }
 

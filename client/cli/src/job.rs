@@ -10,7 +10,6 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command as StdCommand;
 
-use futures_util::future::OptionFuture;
 use quorate::Session;
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
@@ -27,21 +26,21 @@ pub struct Job {
     guard: Child,
     pid: Option<Pid>,
     grouped: bool,
-    deadline: Option<Sender>,
+    deadline: Sender,
     /// Children that this process had before the job, such as the children of a shell that it has replaced.
     unrelated_children: Vec<Pid>,
 }
 
 impl Job {
     /// Starts a command with these additional environment variables. The command does not outlast the session.
-    pub fn start(command: &[OsString], env: &[(&str, String)], session: Option<&Session>) -> Result<Self, Failure> {
+    pub fn start(command: &[OsString], env: &[(&str, String)], session: &Session) -> Result<Self, Failure> {
         check_executable(command).map_err(|error| Failure::cannot_run(command, &error))?;
         keep_exit_codes()?;
         let grouped = !io::stdin().is_terminal();
         guard::adopt_orphans()?;
         let unrelated = guard::running_children();
-        let deadline = session.cloned().map(Sender::new).transpose()?;
-        let mut process = guard::guard_command(command, grouped, deadline.as_ref().and_then(Sender::path))?;
+        let deadline = Sender::new(session.clone())?;
+        let mut process = guard::guard_command(command, grouped, deadline.path())?;
         process.envs(env.iter().map(|(name, value)| (name, value)));
         if grouped {
             // SIGKILL to the group of this program, as `timeout` sends it, must not end the guard: the command would go on.
@@ -71,8 +70,7 @@ impl Job {
 
     /// Whether this result of [`wait`](Self::wait) means that the guard has killed the command at its deadline.
     pub fn has_expired(&self, result: &Result<(), Failure>) -> bool {
-        matches!(result, Err(Failure::Command(guard::KILLED_EXIT_CODE)))
-            && self.deadline.as_ref().is_some_and(Sender::has_passed)
+        matches!(result, Err(Failure::Command(guard::KILLED_EXIT_CODE))) && self.deadline.has_passed()
     }
 
     /// Whether the command has ended. After a pause of this program, [`wait`](Self::wait) may notice the end late.
@@ -84,7 +82,7 @@ impl Job {
     pub async fn wait(&mut self) -> Result<(), Failure> {
         let status = tokio::select! {
             status = self.guard.wait() => status?,
-            Some(never) = OptionFuture::from(self.deadline.as_mut().map(Sender::keep_sending)) => match never {},
+            never = self.deadline.keep_sending() => match never {},
         };
         self.pid = None;
         if status.code().is_none() {

@@ -13,7 +13,7 @@
 //! | [`job`], [`guard`], [`deadline`] | runs a command while something is held |
 //! | [`edits`], [`fences`] | edits and conditions of values; the grants that a command runs under |
 //! | [`files`], [`export`] | files that appear whole; the format of exported values |
-//! | [`failure`] | errors and exit codes |
+//! | [`failure`], [`risk`] | errors and exit codes; harms that need a flag |
 
 mod app;
 mod args;
@@ -34,6 +34,7 @@ mod job;
 mod json;
 mod keyboard;
 mod output;
+mod risk;
 mod rules;
 mod service_status;
 mod signals;

@@ -242,6 +242,19 @@ pub fn first_in_group<'a>(services: impl IntoIterator<Item = &'a v1::Service>) -
     move |name| chain(name).pop()
 }
 
+/// Returns whether a service without the key `fencing` may need a proof before it, or its role, starts elsewhere. Only
+/// the agent knows the exception: a role with synchronous replication that is no storage.
+pub fn needs_proof_by_default(service: &v1::Service) -> bool {
+    use v1::{placement::Count, service::Kind};
+    let count = service.placement.as_ref().and_then(|placement| placement.count);
+    let is_resource =
+        matches!(service.kind, Some(Kind::Ocf(_) | Kind::Systemd(_))) && !matches!(count, Some(Count::EveryMember(_)));
+    let has_role = service.promoted.as_ref().is_some_and(|role| role.replication() != v1::Replication::Synchronous);
+    service.fencing() == v1::Fencing::Unspecified
+        && service.failover() != v1::Failover::Manual
+        && (is_resource || has_role)
+}
+
 /// Returns whether a service is a task. A finished one is `unattended` without any maintenance.
 pub fn is_task(name: &str, services: &[v1::DefinedService]) -> bool {
     let mut all = services.iter().filter_map(|entry| entry.service.as_ref());

@@ -1,5 +1,7 @@
 //! The plan of an upgrade, computed from the responses of agents. It is also the JSON output of `quorate upgrade`.
 
+mod notices;
+
 use std::collections::BTreeSet;
 
 use quorate::v1;
@@ -16,6 +18,8 @@ pub struct Plan {
     pub features: Vec<Feature>,
     /// Reasons why the upgrade cannot run; empty if it can.
     pub obstacles: Vec<String>,
+    /// Changes for services, while an agent has the release from before them.
+    pub notices: Vec<notices::Notice>,
 }
 
 /// The planned action for one member.
@@ -73,8 +77,11 @@ impl Plan {
         let step = |program| inputs.step(program, is_chosen(program) && (args.all || program.replaced));
         let mut nodes: Vec<UpgradeStep> = programs.iter().map(step).collect();
         nodes.sort_by_key(|step| (!step.restarts, step.restarts.then_some(step.role)));
+        let services = Vec::from_iter(inputs.defined.iter().filter_map(|defined| defined.service.as_ref()));
+        let has_lax_agent = programs.iter().any(|program| is_lax(&program.version));
+        let notices = if has_lax_agent { notices::find(&services) } else { Vec::new() };
         let feature = |v1::ClusterFeature { name, in_use, lacking_nodes }| Feature { name, in_use, lacking_nodes };
-        Self { nodes, features: inputs.programs.features.into_iter().map(feature).collect(), obstacles }
+        Self { nodes, features: inputs.programs.features.into_iter().map(feature).collect(), obstacles, notices }
     }
 
     /// The members that restart, in their order.
@@ -99,10 +106,15 @@ fn skipped_release(program: &v1::NodeProgram) -> Option<String> {
     })
 }
 
+/// Whether a release is the last one before the safe defaults.
+fn is_lax(version: &str) -> bool {
+    version.starts_with("0.4.")
+}
+
 impl UpgradeStep {
     /// Whether the agent goes from a release that lets callers without rights in to one that does not.
     pub fn begins_to_enforce(&self) -> bool {
-        let is_lax = |version: &Option<String>| version.as_ref().is_some_and(|version| version.starts_with("0.4."));
+        let is_lax = |version: &Option<String>| version.as_deref().is_some_and(is_lax);
         // An installed program that refuses the configuration names no version.
         self.restarts && is_lax(&self.version) && !is_lax(&self.installed_version)
     }

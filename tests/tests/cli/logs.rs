@@ -78,6 +78,18 @@ async fn output_needs_no_quorum() {
     assert!(cli.stdout(&["service", "logs", "talk"]).await.contains("here"));
 }
 
+#[tokio::test]
+async fn output_that_lacks_a_member_is_no_success() {
+    let cluster = Plan::new(3).flags(&["--heartbeat=200ms", "--detect-timeout=30s", "--lease=2s"]).form_quorate().await;
+    define(&cluster, "[services.talk]\ncommand = ['/bin/sh', '-c', 'echo here; exec sleep 1000']\nplacement = { every_member = true }\n").await;
+    let cli = cluster.cli(&["n1"]);
+    cli.wait_for_successful_output(&["service", "logs", "talk", "--node", "n1"], "here").await;
+    cluster.agent("n3").sigstop();
+    let output = cli.run(&["service", "logs", "talk"]).await;
+    cluster.agent("n3").sigcont();
+    assert!(output.code == 13 && output.stdout.contains("here") && output.stderr.contains("from n3"), "{output:?}");
+}
+
 /// `service why` shows what an operator needs next: which check fails and how, and the service's output.
 #[tokio::test]
 async fn why_command_shows_failing_check_and_last_lines() {

@@ -20,8 +20,8 @@ async fn end_of_maintenance_asks_about_a_command_that_has_ended() {
     }
     op.reset().await;
 
-    // The fencing of its group counts too.
-    let resource = "groups.g = ['r', 'db']\nservices.r = { $RESOURCE, fencing = 'required' }";
+    // The fencing of its group counts too, also that by default.
+    let resource = "groups.g = ['r', 'db']\nservices.r = { $RESOURCE }";
     op.apply(&format!("{resource}\nservices.db = {{ {CRASHING} }}")).await;
     op.run("maintenance on --reason test").await;
     op.touch("crash");

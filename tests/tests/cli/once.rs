@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-use quorate_tests::{Cli, wait_until};
+use quorate_tests::{Cli, agent_program, wait_until};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -11,11 +11,17 @@ use tokio::{
     sync::Notify,
 };
 
+use crate::cli::operator::Operator;
 use crate::cli::support::{single_node, spawn};
 
 /// A job whose period does not end during a test.
 fn job(script: &str) -> [&str; 11] {
     ["once", "job", "--every", "100years", "--retry", "--ttl", "5s", "--", "sh", "-c", script]
+}
+
+/// The same job, if it is not safe to repeat.
+fn single_job(script: &str) -> Vec<&str> {
+    job(script).into_iter().filter(|arg| *arg != "--retry").collect()
 }
 
 async fn wait_for_queue(cli: &Cli, waiting: u32) {
@@ -34,6 +40,59 @@ async fn late_run_does_not_cancel_next_period() {
         tokio::time::sleep(Duration::from_millis(8000 - (now - offset) % 8000)).await;
         assert_eq!(cli.stdout(&["once", "job", "--every", "8s", "--", "echo", "ran"]).await, expected);
     }
+}
+
+#[tokio::test]
+async fn run_of_the_next_period_waits_for_the_last_one() {
+    let (_cluster, cli) = single_node().await;
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().display();
+    let script = format!("cd {path}; mkdir runs || exit 7; until [ -e end ]; do sleep 0.1; done; rmdir runs; echo ran");
+    let args = ["once", "job", "--every", "1s", "--", "sh", "-c", &script];
+    let first = spawn(&cli, &args);
+    wait_until("the job runs", async || folder.path().join("runs").exists()).await;
+    // This sleep ends the period.
+    tokio::time::sleep(Duration::from_millis(1200)).await;
+    let second = spawn(&cli, &args);
+    wait_for_queue(&cli, 1).await;
+    std::fs::write(folder.path().join("end"), "").unwrap();
+    for end in [first.await.unwrap(), second.await.unwrap()] {
+        assert_eq!((end.code, end.stdout.as_str()), (0, "ran\n"), "{end:?}");
+    }
+}
+
+#[tokio::test]
+async fn failed_job_is_not_done_and_is_repeated_only_on_request() {
+    let (_cluster, cli) = single_node().await;
+    assert_eq!(cli.run(&single_job("exit 7")).await.code, 7);
+    let late = cli.run(&single_job("echo ran")).await;
+    assert!(late.code == 10 && late.stdout.is_empty() && late.stderr.contains("add --retry"), "{late:?}");
+    assert_eq!(cli.stdout(&job("echo ran")).await, "ran\n");
+    assert_eq!(cli.stdout(&single_job("echo again")).await, "");
+}
+
+#[tokio::test]
+async fn waiting_machine_reports_the_death_of_the_one_that_runs_the_job() {
+    let (_cluster, cli) = single_node().await;
+    let mut first = cli.start(&single_job("sleep 600"));
+    cli.wait_for_output(&["value", "get", "once/job/.pending"], "started by").await;
+    let second = spawn(&cli, &single_job("echo ran"));
+    wait_for_queue(&cli, 1).await;
+    first.kill().await.unwrap();
+    let end = second.await.unwrap();
+    assert_eq!((end.code, end.stdout.as_str()), (10, ""), "{end:?}");
+}
+
+#[tokio::test]
+async fn service_without_a_rule_runs_a_job_on_its_own_paths() {
+    let op = Operator::new(1).await;
+    let once = format!("{} once job --every 100years", agent_program().with_file_name("quorate").display());
+    let run = |flags| format!("{once} {flags} -- echo ran >>$DIR/log 2>&1");
+    let script = [run(""), run("--service web"), run("--service web")].join("; ");
+    op.apply(&format!("services.web = {{ task = true, command = [$SH, '{script}'] }}")).await;
+    op.fixture.wait_for_lines(2).await;
+    assert!(matches!(&op.fixture.lines()[..], [refusal, run] if refusal.contains("--service NAME") && run == "ran"));
+    op.run("value list --paths-only").await.says("services/web/once/job");
 }
 
 #[tokio::test]
@@ -149,15 +208,6 @@ async fn interrupted_job_stays_due_whatever_its_exit_code() {
 }
 
 #[tokio::test]
-async fn misleading_periods_get_warning() {
-    let (_cluster, cli) = single_node().await;
-    for (period, warns) in [("0s", true), ("1month", true), ("3M", true), ("1year", true), ("27days", false)] {
-        let output = cli.run(&["once", period, "--every", period, "--", "echo", "ran"]).await;
-        assert_eq!((output.stdout.as_str(), output.stderr.starts_with("warning:")), ("ran\n", warns), "{period}");
-    }
-}
-
-#[tokio::test]
 async fn job_under_nohup_ignores_sighup() {
     let (_cluster, cli) = single_node().await;
     let inner = "read _ _ _ quorate _ </proc/$PPID/stat; kill -HUP $quorate $$; echo ran";
@@ -170,7 +220,7 @@ async fn import_does_not_repeat_the_job_that_made_the_export() {
     let (_cluster, cli) = single_node().await;
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, cli.stdout(&job("/proc/$PPID/exe value export")).await).unwrap();
-    cli.run(&["value", "import", file.path().to_str().unwrap()]).await.assert_exit(0, "1 job under once/");
+    cli.run(&["value", "import", "--mark-jobs-done", file.path().to_str().unwrap()]).await.assert_exit(0, "1 job of");
     assert_eq!(cli.stdout(&job("echo again")).await, "");
 }
 
@@ -245,8 +295,8 @@ async fn signal_before_the_record_reports_the_success() {
     cli.run(&job(&script)).await.assert_exit(143, "succeeded, but");
 }
 
-/// A proxy that holds the responses back from the first request for the job until `release` is notified. Then it closes that connection.
-async fn lossy_proxy(agent: &str, release: Arc<Notify>) -> Cli {
+/// A proxy that holds the responses back from the first request with `text` until `release` is notified. Then it closes that connection.
+async fn lossy_proxy(agent: &str, text: &'static str, release: Arc<Notify>) -> Cli {
     let (listener, agent) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), agent.to_owned());
     let (cli, mut release) = (Cli::new([listener.local_addr().unwrap().to_string()]), Some(release));
     tokio::spawn(async move {
@@ -257,7 +307,7 @@ async fn lossy_proxy(agent: &str, release: Arc<Notify>) -> Cli {
                 continue;
             };
             let (mut request, mut response) = (Vec::new(), Vec::new());
-            while !request.windows(8).any(|bytes| bytes == b"once/job") {
+            while !request.windows(text.len()).any(|bytes| bytes == text.as_bytes()) {
                 let forwarded = request.len();
                 tokio::select! {
                     _ = client.read_buf(&mut request) => server.write_all(&request[forwarded..]).await.unwrap(),
@@ -277,7 +327,7 @@ async fn lossy_proxy(agent: &str, release: Arc<Notify>) -> Cli {
 async fn late_claim_does_not_run_beside_the_next_period() {
     let ((cluster, cli), release) = (single_node().await, Arc::new(Notify::new()));
     let args = ["once", "job", "--every", "2s", "--", "echo", "ran"];
-    let late = spawn(&lossy_proxy(cluster.agent("n1").api(), release.clone()).await, &args);
+    let late = spawn(&lossy_proxy(cluster.agent("n1").api(), "due since", release.clone()).await, &args);
     cli.wait_for_success(&["value", "get", "once/job"]).await;
     for _ in 0..2 {
         wait_until("a later period", async || cli.stdout(&args).await == "ran\n").await;
@@ -288,24 +338,27 @@ async fn late_claim_does_not_run_beside_the_next_period() {
 }
 
 #[tokio::test]
-async fn job_runs_although_the_first_response_is_lost() {
-    let ((cluster, _), release) = (single_node().await, Arc::new(Notify::new()));
-    let args = [&["--timeout", "1s"], &job("echo ran")[..]].concat();
-    let job = spawn(&lossy_proxy(cluster.agent("n1").api(), release.clone()).await, &args);
-    // This sleep is the outage under test.
-    tokio::time::sleep(Duration::from_secs(3)).await;
-    release.notify_one();
-    assert_eq!(job.await.unwrap().stdout, "ran\n");
+async fn job_runs_although_a_response_is_lost() {
+    // The first read, the claim, and the record of the start.
+    let runs = ["once/job", "due since", "started by"].map(async |text| {
+        let ((cluster, _), release) = (single_node().await, Arc::new(Notify::new()));
+        let args = ["--timeout", "1s", "once", "job", "--every=100years", "--ttl=1m", "--", "echo", "ran"];
+        let job = spawn(&lossy_proxy(cluster.agent("n1").api(), text, release.clone()).await, &args);
+        // This sleep is the outage under test.
+        tokio::time::sleep(Duration::from_secs(3)).await;
+        release.notify_one();
+        let end = job.await.unwrap();
+        assert_eq!(end.stdout, "ran\n", "{text}: {end:?}");
+    });
+    futures_util::future::join_all(runs).await;
 }
 
 #[tokio::test]
-async fn signal_during_a_claim_reports_the_missed_run() {
+async fn job_stays_due_if_a_machine_ends_between_its_claim_and_the_start() {
     let (cluster, cli) = single_node().await;
-    let proxy = lossy_proxy(cluster.agent("n1").api(), Arc::default()).await;
-    let job = spawn(&proxy, &["once", "job", "--every", "1day", "--", "true"]);
+    let proxy = lossy_proxy(cluster.agent("n1").api(), "due since", Arc::default()).await;
+    let mut first = proxy.start(&single_job("true"));
     cli.wait_for_success(&["value", "get", "once/job"]).await;
-    let claim = cli.stdout(&["value", "get", "once/job"]).await;
-    let pid = claim.split_whitespace().last().unwrap().parse().unwrap();
-    kill_process(Pid::from_raw(pid).unwrap(), Signal::TERM).unwrap();
-    assert!(job.await.unwrap().stderr.contains("may count as done"));
+    first.kill().await.unwrap();
+    assert_eq!(cli.stdout(&single_job("echo ran")).await, "ran\n");
 }

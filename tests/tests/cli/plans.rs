@@ -7,6 +7,7 @@ async fn plans_warn_of_doubtful_definitions() {
     let op = Operator::new(1).await;
     groups_refuse_or_ignore_placement(&op).await;
     unknown_nodes_and_parameters(&op).await;
+    waits_of_failovers(&op).await;
     times_of_databases(&op).await;
     two_groups_cannot_share_a_device(&op).await;
     storage_in_units_and_secrets(&op).await;
@@ -26,8 +27,21 @@ async fn unknown_nodes_and_parameters(op: &Operator) {
         services.db = { $SLEEP, placement.instances = 3, promoted = { $ROLE, preferred = ['m3'] } }";
     let plan = op.plan(services).await.exits(0).says("service web: it prefers nodes that are not members: m2");
     plan.says("service db:promoted: it prefers nodes that are not members: m3").lacks("not members: m2,");
-    op.plan("services.r = { $RESOURCE, ocf.parameters.dsik = 'x' }").await.says("no parameter");
+    op.plan("services.r = { $RESOURCE, ocf.parameters.dsik = 'x' }")
+        .await
+        .exits(2)
+        .says("no parameter*unknown-parameters");
+    op.plan("services.r = { $RESOURCE, ocf.parameters.dsik = 'x', accept_risks = ['unknown-parameters'] }")
+        .await
+        .exits(0);
     op.plan("services.r = { $RESOURCE, ocf.parameters.OCF_CHECK_LEVEL = '10' }").await.exits(0).lacks("no parameter");
+}
+
+async fn waits_of_failovers(op: &Operator) {
+    let services = "services = { r = { $RESOURCE }, web = { $SLEEP } }";
+    op.plan(services).await.exits(0).says("failover of r waits for *fence confirm").lacks("web waits").lacks("!");
+    let json = op.with_file("service apply --dry-run -o json", services).await.in_one_line();
+    json.says("\"failover_waits\": [ { \"service\": \"r\", \"reason\":");
 }
 
 async fn times_of_databases(op: &Operator) {
@@ -46,11 +60,11 @@ async fn two_groups_cannot_share_a_device(op: &Operator) {
     };
     let (fenced, unfenced, apart) =
         ("fencing = 'required'", "fencing = 'none'", "fencing = 'none', placement.apart = ['a']");
-    plan("level = 0", "level = 0").await.exits(0).says("a and b both use the device /dev/none");
+    plan("level = 0", "level = 0").await.exits(2).says("a and b both use the device /dev/none");
     plan(fenced, "level = 0").await.exits(2).says("put them in one group");
     plan(fenced, "placement.with = 'a'").await.lacks("both use");
-    plan(unfenced, unfenced).await.exits(0).lacks("both use");
-    plan(unfenced, "placement.instances = 2").await.exits(0).says("b: several nodes use the device");
+    plan(unfenced, unfenced).await.exits(2).lacks("both use").says("missing-storage");
+    plan(unfenced, "placement.instances = 2").await.exits(2).says("b: several nodes use the device");
     let with_base = "placement.with = 'base'";
     plan(&format!("{fenced}, {with_base}"), with_base).await.exits(2).says("put them in one group");
     plan(fenced, unfenced).await.exits(2).says("has the mount point /mnt, as * does");
@@ -63,17 +77,16 @@ async fn two_groups_cannot_share_a_device(op: &Operator) {
         .says("a: its lost node is fenced only after 3000 s");
     let twice = format!("{fenced}, placement.instances = 2");
     plan(&twice, apart).await.exits(2).says("several nodes use * set fencing = \"none\"");
-    plan(unfenced, "failover = 'manual', placement.with = 'a'").await.exits(0).says("does not hold a back");
+    plan(unfenced, "failover = 'manual', placement.with = 'a'").await.exits(2).says("does not hold a back");
 }
 
 async fn storage_in_units_and_secrets(op: &Operator) {
-    for (services, warning) in [
-        ("m.systemd = 'srv.mount'", "m is storage without fencing"),
+    for (services, refusal) in [
         ("m.systemd = 'srv.mount', u = { systemd = 'u.service', requires = ['m'] }", "may run without m"),
         ("m = { ocf.agent = 'heartbeat:Filesystem', secrets.device = '/run/device' }", "a secret names its storage"),
         ("m = { systemd = 'srv.mount', placement.instances = 2 }", "m: several nodes use"),
     ] {
-        op.plan(&format!("services = {{ {services} }}")).await.exits(0).says(warning);
+        op.plan(&format!("services = {{ {services} }}")).await.exits(2).says(refusal);
     }
 }
 
@@ -82,7 +95,7 @@ async fn plans_and_rollbacks_say_what_becomes_of_running_services() {
     let op = Operator::new(1).await;
     joining_and_leaving_a_group(&op).await;
     op.reset().await;
-    rollback_warns_when_it_ends_fencing_or_a_group(&op).await;
+    rollback_does_not_take_a_service_from_its_storage(&op).await;
     op.reset().await;
     members_of_a_group_roll_back_in_one_step(&op).await;
     op.reset().await;
@@ -97,15 +110,13 @@ async fn joining_and_leaving_a_group(op: &Operator) {
     op.plan(&group).await.exits(0).lacks("db is changed, and keeps running");
     op.apply(services).await;
     op.apply(&group).await.says("db is changed, and keeps running");
-    op.plan("services.db = { $SLEEP }").await.says("db leaves the group of fs");
+    op.plan("services.db = { $SLEEP }").await.exits(2).says("db: it leaves the group of fs");
 }
 
-async fn rollback_warns_when_it_ends_fencing_or_a_group(op: &Operator) {
-    op.define("services = { fs = { $SLEEP }, db = { $SLEEP } }").await;
-    op.define("services.db = { $SLEEP, fencing = 'required' }").await;
-    op.run("service rollback db").await.says("lacks fencing");
+async fn rollback_does_not_take_a_service_from_its_storage(op: &Operator) {
+    op.define("services = { fs = { $SLEEP, fencing = 'required' }, db = { $SLEEP } }").await;
     op.define("services.db = { $SLEEP, placement.with = 'fs' }").await;
-    op.run("service rollback db").await.says("db leaves the group of fs");
+    op.try_run("service rollback db").await.exits(2).says("db: it leaves the group of fs*missing-storage");
 }
 
 async fn members_of_a_group_roll_back_in_one_step(op: &Operator) {

@@ -3,6 +3,7 @@
 use quorate_tests::wait_until;
 use serde_json::Value;
 
+use crate::cli::operator::Operator;
 use crate::cli::support::three_nodes;
 
 #[tokio::test]
@@ -53,4 +54,15 @@ async fn operator_frees_reserved_names_after_full_restart() {
 
 fn holder(lock: &Value) -> Option<&Value> {
     lock["holders"].as_array().and_then(|holders| holders.first())
+}
+
+#[tokio::test]
+async fn yes_does_not_confirm_a_manual_failover_beside_other_reservations() {
+    let mut op = Operator::new(3).await;
+    op.apply("services.db = { $SLEEP, failover = 'manual', placement.preferred = ['n3'] }").await;
+    op.cluster.kill(&["n3"]);
+    op.wait_for("status", "quorate free _quorate/services/db/0").await;
+    op.try_run("free --all-reserved --yes").await.exits(5).says("db/0 (--confirm-manual-failover");
+    op.run("free --all-reserved --yes --confirm-manual-failover").await;
+    op.wait_on("db", &["n1", "n2"]).await;
 }

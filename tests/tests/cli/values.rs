@@ -22,7 +22,7 @@ async fn ranges_are_deleted_and_stay_readable_at_older_revision() {
     assert_eq!(cli.stdout(&split_args(&format!("value count --end a/3 --revision {old}"))).await, "2\n");
     assert_eq!(cli.stdout(&split_args(&format!("value get a/3 --revision {old}"))).await, "x");
     assert_eq!(cli.json(&split_args(&format!("value delete b --if-revision {old}"))).await["changed"], 1);
-    assert_eq!(cli.json(&split_args("value delete --all")).await["changed"], 1);
+    assert_eq!(cli.json(&split_args("value delete --all --yes")).await["changed"], 1);
 }
 
 #[tokio::test]
@@ -52,7 +52,7 @@ async fn watch_of_one_path_starts_after_revision_or_cursor() {
 }
 
 #[tokio::test]
-async fn local_read_works_without_quorum() {
+async fn only_local_reads_work_without_quorum() {
     let mut cluster = Plan::new(3).form_quorate().await;
     let cli = cluster.cli(&["n1"]);
     cli.stdout(&split_args("value put a 1")).await;
@@ -61,6 +61,13 @@ async fn local_read_works_without_quorum() {
     cluster.agent_mut("n3").sigkill();
     wait_until("quorum is lost", async || cli.run(&split_args("value get a --timeout 1s")).await.code != 0).await;
     assert_eq!(cli.stdout(&split_args("value get a --local")).await, "1");
+    let reads = ["value get a", "value list", "names", "sessions", "barrier list", "lock a --show", "elect a --show"];
+    let check = async |read| {
+        let current = cli.run(&split_args(read)).await;
+        assert!(current.code != 0 && current.stderr.contains("--local"), "{read}: {current:?}");
+        cli.run(&split_args(&format!("{read} --local"))).await.assert_exit(0, "may be stale");
+    };
+    futures_util::future::join_all(reads.map(check)).await;
 }
 
 #[tokio::test]
@@ -74,12 +81,29 @@ async fn import_restores_export_exactly_and_writes_nothing_of_cut_file() {
         cli.stdout(&["value", "put", path, "--file", &bytes]).await;
     }
     assert_eq!(cli.json(&["value", "export", "--file", &export]).await["value_count"], 3);
-    cli.stdout(&split_args("value delete --all")).await;
+    cli.stdout(&split_args("value delete --all --yes")).await;
     fs::write(&cut, fs::read_to_string(&export).unwrap().trim_end().rsplit_once('\n').unwrap().0).unwrap();
     cli.run(&["value", "import", &cut]).await.assert_exit(2, "cut short");
     assert_eq!(cli.stdout(&split_args("value count")).await, "0\n");
     assert_eq!(cli.stdout(&["value", "import", &export]).await, "3 values imported\n");
     assert!(cli.start(&["value", "get", "ü/c d"]).wait_with_output().await.unwrap().stdout == content);
+}
+
+#[tokio::test]
+async fn export_that_lacks_hidden_paths_needs_a_flag() {
+    let (_cluster, cli) = single_node().await;
+    let folder = tempfile::tempdir().unwrap();
+    let [key, file] = ["key", "export"].map(|name| folder.path().join(name).display().to_string());
+    for line in ["access grant reader see", "access grant owner see", "access space set secret --owner owner"] {
+        cli.stdout(&split_args(line)).await;
+    }
+    fs::write(&key, cli.json(&split_args("access key create reader")).await["secret"].as_str().unwrap()).unwrap();
+    let export =
+        async |flags: &[&str]| cli.run(&[&["--key-file", &key, "value", "export", "-f", &file], flags].concat()).await;
+    export(&[]).await.assert_exit(5, "--allow-incomplete");
+    assert!(!fs::exists(&file).unwrap());
+    export(&["--allow-incomplete"]).await.assert_exit(0, "hide some paths");
+    export(&["open/", "--force"]).await.assert_exit(0, "");
 }
 
 #[tokio::test]
@@ -107,7 +131,7 @@ async fn bounds_without_prefix_need_all() {
     for bound in ["--start", "--end"] {
         assert_eq!(cli.run(&["value", "delete", "--prefix", "", bound, "m"]).await.code, 2);
     }
-    cli.stdout(&split_args("value delete --all --end m")).await;
+    cli.stdout(&split_args("value delete --all --end m --yes")).await;
     assert_eq!(cli.stdout(&split_args("value list --paths-only")).await, "z\n");
 }
 
@@ -145,8 +169,9 @@ async fn force_replaces_only_regular_files() {
 async fn grant_of_another_cluster_with_the_same_name_is_no_fence() {
     let ((_first, first), (_second, second)) = tokio::join!(single_node(), single_node());
     let foreign = first.stdout(&split_args("lock x -- printenv QUORATE_HELD")).await;
-    for (held, code) in [("$0", 2), ("$0\n$QUORATE_HELD", 0)] {
-        let script = format!("QUORATE_TOKEN= QUORATE_HELD=\"{held}\" /proc/$PPID/exe value put a 1 --fenced");
+    let (both, allow) = ("$0\n$QUORATE_HELD", "--allow-unchecked-grants");
+    for (held, flag, code) in [("$0", allow, 2), (both, "", 5), (both, allow, 0)] {
+        let script = format!("QUORATE_TOKEN= QUORATE_HELD=\"{held}\" /proc/$PPID/exe value put a 1 --fenced {flag}");
         let output = second.run(&["lock", "x", "--", "sh", "-c", &script, foreign.trim()]).await;
         assert_eq!(output.code, code, "{output:?}");
     }

@@ -1,6 +1,6 @@
 //! Tests that backups are complete and current, and that numbers never go back (D3, D4).
 
-use quorate::{Client, ClientOptions, Reason, v1};
+use quorate::{BackupOptions, Client, ClientOptions, Reason, v1};
 use quorate_tests::{Plan, services::LONG_TIMEOUTS, wait_until};
 
 use crate::values::support::*;
@@ -68,13 +68,16 @@ async fn d3_d4_isolated_voter_marks_backup_stale_and_force_skips_revisions() {
     cluster.wait_for_minority("n3").await;
 
     let mut admin = v1::admin_service_client::AdminServiceClient::new(cluster.agent("n3").channel());
-    assert_reason(admin.backup(v1::BackupRequest { require_quorum: true }).await, "STALE");
+    for both in [false, true] {
+        assert_reason(admin.backup(v1::BackupRequest { allow_stale: both, require_quorum: both }).await, "STALE");
+    }
     let survivor = cluster.agent("n3").client();
-    let stale = survivor.backup().await.unwrap();
+    let stale = survivor.backup_with(BackupOptions::new().allow_stale(true)).await.unwrap();
     assert_eq!([&early, &stale].map(|file| quorate_backup::verify(file.as_slice()).unwrap().stale), [false, true]);
     let file = cluster.agent("n3").spec().data.join("nightly");
     std::fs::write(&file, &early).unwrap();
-    let refused = cluster.cli(&["n3"]).run(&["backup", "--force", file.to_str().unwrap()]).await;
+    cluster.cli(&["n3"]).run(&["backup", "--force", file.to_str().unwrap()]).await.assert_exit(3, "--allow-stale");
+    let refused = cluster.cli(&["n3"]).run(&["backup", "--force", "--allow-stale", file.to_str().unwrap()]).await;
     assert!(refused.code == 2 && std::fs::read(&file).unwrap() == early, "{refused:?}");
 
     wait_until("a forced cluster", async || survivor.force_new_cluster(&uid, false).await.is_ok()).await;
@@ -140,7 +143,7 @@ async fn backup_and_forced_cluster_keep_the_changes_of_every_remaining_voter() {
     }
     for names in [["n4", "n5"], ["n5", "n4"]] {
         let both = Client::new(ClientOptions::new(names.map(|name| cluster.agent(name).api()))).unwrap();
-        let backup = both.backup().await.unwrap();
+        let backup = both.backup_with(BackupOptions::new().allow_stale(true)).await.unwrap();
         assert!(quorate_backup::verify(backup.as_slice()).unwrap().value_count > Some(0), "{names:?}");
     }
     wait_until("a forced cluster", async || force("n5", false).await.is_ok()).await;
@@ -287,12 +290,13 @@ async fn c2_retry_after_a_restore_into_a_new_cluster_changes_nothing() {
 }
 
 #[tokio::test]
-async fn d3_restore_that_would_change_the_voters_warns() {
+async fn d3_restore_that_would_change_the_voters_is_refused() {
     let (cluster, folder) = (plan(1).start_with_quorum().await, tempfile::tempdir().unwrap());
     let (cli, file) = (cluster.cli(&["n1"]), folder.path().join("backup").display().to_string());
     cli.stdout(&["backup", &file]).await;
-    let warns = async || cli.run(&["restore", &file, "--dry-run"]).await.stderr.contains("chooses voters differently");
-    assert!(!warns().await);
+    let restore = async || cli.run(&["restore", &file, "--dry-run"]).await;
+    assert_eq!(restore().await.code, 0);
     cli.stdout(&["voters", "pin", "n1"]).await;
-    wait_until("a warning", warns).await;
+    wait_until("a refusal", async || restore().await.code == 5).await;
+    restore().await.assert_exit(5, "--allow-voter-change");
 }

@@ -112,7 +112,8 @@ async fn d2_damage_under_a_running_agent_is_repaired_without_an_operator() {
     let expected = read_all(&client).await;
     let read = async || {
         for path in expected.keys() {
-            let request = v1::GetValueRequest { path: path.clone(), revision: 6, ..<_>::default() };
+            let consistency = v1::Consistency::Local.into();
+            let request = v1::GetValueRequest { path: path.clone(), revision: 6, consistency, ..<_>::default() };
             assert!(stub(&cluster, "n2").get_value(request).await?.into_inner().value.unwrap().value == value);
         }
         Ok::<_, tonic::Status>(())

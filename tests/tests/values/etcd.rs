@@ -213,6 +213,8 @@ async fn c3_k4_agent_without_quorum_ends_streams_and_refuses_writes() {
     assert_eq!(strict.next().await.unwrap_err().message(), "etcdserver: no leader");
     assert_eq!(plain.next().await.unwrap_err().message(), "etcdserver: unhealthy cluster");
     assert_eq!(etcd.put("/a", b"2", 0).await.unwrap_err().message(), "etcdserver: no leader");
+    let local = etcd.range(pb::RangeRequest { serializable: true, ..under("/") }).await;
+    assert_eq!(local.unwrap_err().message(), "etcdserver: no leader", "the client cannot tell that a key is stale");
     assert!(http(&etcd.address, "GET /health", &[]).await.contains(r#""health":"false""#));
     assert!(http(&etcd.address, "GET /health?serializable=true", &[]).await.contains("200 OK"));
     let members = ClusterClient::new(etcd.channel.clone()).member_list(pb::MemberListRequest::default()).await.unwrap();
@@ -301,10 +303,10 @@ async fn stale_backup_has_the_keys_of_the_newest_copy() {
     cluster.wait_for_minority("n1").await;
     cluster.restart(&["n2"]);
     let [newest, older] = ["newest", "older"].map(|name| folder.path().join(name).display().to_string());
-    cluster.cli(&["n2"]).wait_for_success(&["backup", &older]).await;
+    cluster.cli(&["n2"]).wait_for_success(&["backup", "--allow-stale", &older]).await;
     for endpoints in [["n1", "n2"], ["n2", "n1"]] {
         let _ = std::fs::remove_file(&newest);
-        cluster.cli(&endpoints).wait_for_success(&["backup", &newest]).await;
+        cluster.cli(&endpoints).wait_for_success(&["backup", "--allow-stale", &newest]).await;
         let summary = quorate_backup::verify(std::fs::File::open(&newest).unwrap()).unwrap();
         assert_eq!((summary.stale, summary.etcd_revision), (true, revision.unsigned_abs()));
     }

@@ -2,7 +2,9 @@
 
 use quorate::{Attempt, Safety, v1};
 use quorate_proto::etcd::etcdserverpb as pb;
-use quorate_tests::{MAX_WAIT, wait_for, web::http};
+use quorate_tests::{MAX_WAIT, Output, etcd::Etcd, wait_for, web::http};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
 use tonic::Code;
 
 use crate::values::{etcd::start, support::*};
@@ -65,10 +67,57 @@ async fn incomplete_copy_fails_the_health_check_and_marks_backups() {
         assert!(response.contains("503") && response.contains("is incomplete"), "{response}");
     }
     cli.wait_for_output(&["status"], "etcd's keys is incomplete").await;
-    cli.run(&["backup", "--force", &complete]).await.assert_exit(2, "is kept");
+    cli.run(&["backup", "--force", "--allow-incomplete", &complete]).await.assert_exit(2, "is kept");
     assert!(!quorate_backup::verify(std::fs::File::open(&complete).unwrap()).unwrap().etcd_copy_incomplete);
-    for command in [["backup", "--force", &file], ["backup", "--verify", &file], ["restore", "--yes", &file]] {
-        cli.run(&command).await.assert_exit(0, "an incomplete copy of etcd's keys");
+    for command in [&["backup"][..], &["backup", "--verify"], &["restore", "--yes", "--allow-etcd-rollback"]] {
+        for (flags, code) in [(&[file.as_str()][..], 5), (&[&file, "--allow-incomplete"], 0)] {
+            cli.run(&[command, flags].concat()).await.assert_exit(code, "an incomplete copy of etcd's keys");
+        }
+    }
+}
+
+/// Copies a source to a new cluster, and runs `meanwhile` between the read and the check for changes.
+async fn copy_during(source: &Etcd, flags: &[&str], meanwhile: impl Future<Output = ()>) -> (Output, usize) {
+    let ((cluster, target), proxy) = (start(1).await, TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let (cli, from) = (cluster.cli(&["n1"]), format!("--from={}", proxy.local_addr().unwrap()));
+    let forward = async {
+        let (mut client, _) = proxy.accept().await.unwrap();
+        let mut server = TcpStream::connect(&source.address).await.unwrap();
+        let (mut request, mut response) = (Vec::new(), Vec::new());
+        while !response.windows(4).any(|bytes| bytes == b"page") {
+            client.write_all(&std::mem::take(&mut response)).await.unwrap();
+            tokio::select! {
+                _ = client.read_buf(&mut request) => server.write_all(&std::mem::take(&mut request)).await.unwrap(),
+                _ = server.read_buf(&mut response) => {}
+            }
+        }
+        meanwhile.await;
+        client.write_all(&response).await.unwrap();
+        let _ = tokio::io::copy_bidirectional(&mut client, &mut server).await;
+    };
+    let args = [&["value", "copy-etcd", &from], flags].concat();
+    let (output, ()) = tokio::join!(cli.run(&args), forward);
+    (output, target.all().await.len())
+}
+
+#[tokio::test]
+async fn copy_of_a_source_that_changes_is_refused_unless_a_lease_has_ended() {
+    let (_cluster, source) = start(1).await;
+    let id = source.grant(3600).await.unwrap();
+    for (key, lease) in [("/a", 0), ("/b", 0), ("/leased", id)] {
+        source.put(key, b"page", lease).await.unwrap();
+    }
+    let revoke = async { _ = source.leases().lease_revoke(pb::LeaseRevokeRequest { id }).await.unwrap() };
+    let (output, _) = copy_during(&source, &[], revoke).await;
+    assert_eq!((output.code, output.stderr.as_str()), (0, ""));
+
+    let delete = pb::DeleteRangeRequest { key: "/b".into(), ..<_>::default() };
+    let (output, keys) = copy_during(&source, &[], async { _ = source.kv().delete_range(delete).await.unwrap() }).await;
+    assert!(output.code == 5 && keys == 0, "{output:?}");
+    for (flags, expected) in [(&[][..], (5, 0)), (&["--allow-changed-source"], (0, 1))] {
+        let (output, keys) =
+            copy_during(&source, flags, async { _ = source.put("/a", b"page", 0).await.unwrap() }).await;
+        assert_eq!((output.code, keys), expected, "{output:?}");
     }
 }
 

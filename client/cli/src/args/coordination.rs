@@ -4,6 +4,7 @@ use std::ffi::OsString;
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
+use quorate::LookupOptions;
 use quorate::v1::DeparturePolicy;
 
 pub const LOCK_EXAMPLES: &str = "\
@@ -49,7 +50,7 @@ Examples:
   quorate bind services/web 10.0.0.1:8080 --shared";
 
 pub const NAMES_EXAMPLES: &str = "\
-Locks and elections are names, too.
+Locks and elections are names, too. The list has every confirmed change, and so needs quorum.
 
 Examples:
   quorate names
@@ -107,9 +108,26 @@ Examples:
   quorate free db/migrate --release-now --yes
   quorate free --all-reserved";
 
+/// The flag of reads that can do without quorum.
+#[derive(Debug, Args)]
+pub struct LookupArgs {
+    /// Read the agent's own copy, which may be out of date; works without quorum
+    #[arg(long)]
+    pub local: bool,
+}
+
+impl LookupArgs {
+    pub fn options(&self) -> LookupOptions {
+        LookupOptions::new().local(self.local)
+    }
+}
+
 /// Flags of `sessions`.
 #[derive(Debug, Args)]
 pub struct SessionsArgs {
+    /// The state to read.
+    #[command(flatten)]
+    pub lookup: LookupArgs,
     /// Lists them when nothing else is asked for.
     #[command(subcommand)]
     pub change: Option<SessionsChange>,
@@ -143,6 +161,9 @@ pub struct FreeArgs {
     /// After a restart of all agents: free everything that is reserved for former holders
     #[arg(long, conflicts_with = "name")]
     pub all_reserved: bool,
+    /// With --all-reserved and --yes: also start services with manual failover elsewhere, though they may still run
+    #[arg(long, conflicts_with = "name")]
+    pub confirm_manual_failover: bool,
     /// Do not ask for confirmation
     #[arg(short, long)]
     pub yes: bool,
@@ -172,6 +193,7 @@ pub struct WaitArgs {
 
 /// Flags of `lock`.
 #[derive(Debug, Args)]
+#[command(mut_arg("local", |local| local.requires("show").conflicts_with("command")))]
 pub struct LockArgs {
     /// Path of the lock, as in db/migrate
     pub name: String,
@@ -196,6 +218,9 @@ pub struct LockArgs {
     /// Only show the holders of the lock and the sessions that wait
     #[arg(long, conflicts_with_all = ["shared", "limit", "no_wait", "wait", "delay", "command"])]
     pub show: bool,
+    /// The state to show.
+    #[command(flatten)]
+    pub lookup: LookupArgs,
     /// The session.
     #[command(flatten)]
     pub session: SessionArgs,
@@ -206,6 +231,7 @@ pub struct LockArgs {
 
 /// Flags of `elect`.
 #[derive(Debug, Args)]
+#[command(mut_arg("local", |local| local.requires("show").conflicts_with_all(["observe", "command"])))]
 pub struct ElectArgs {
     /// Path of the election
     pub name: String,
@@ -221,6 +247,9 @@ pub struct ElectArgs {
     /// Only show the leader
     #[arg(long, conflicts_with_all = ["wait", "observe", "command"])]
     pub show: bool,
+    /// The state to show.
+    #[command(flatten)]
+    pub lookup: LookupArgs,
     /// Show the leader, then each change of leader, until Ctrl-C
     #[arg(long, conflicts_with_all = ["wait", "command"])]
     pub observe: bool,
@@ -254,7 +283,18 @@ pub struct BindArgs {
     pub command: Vec<OsString>,
 }
 
-/// Flags of `names` and `watch`.
+/// Flags of `names` and `barrier list`.
+#[derive(Debug, Args)]
+pub struct ListArgs {
+    /// Prefix of the paths to show; empty for all
+    #[arg(default_value = "")]
+    pub prefix: String,
+    /// The state to read.
+    #[command(flatten)]
+    pub lookup: LookupArgs,
+}
+
+/// Flags of `watch`.
 #[derive(Debug, Args)]
 pub struct PrefixArgs {
     /// Prefix of the paths to show; empty for all
@@ -270,7 +310,7 @@ pub enum BarrierAction {
     Enter(EnterArgs),
     /// List barriers that are in use
     #[command(after_help = "Examples:\n  quorate barrier list\n  quorate barrier list jobs/")]
-    List(PrefixArgs),
+    List(ListArgs),
     /// Close a barrier that stays open: later participants wait again
     #[command(after_help = "Examples:\n  quorate barrier close start")]
     Close {
@@ -282,6 +322,9 @@ pub enum BarrierAction {
     Show {
         /// Path of the barrier
         name: String,
+        /// The state to read.
+        #[command(flatten)]
+        lookup: LookupArgs,
     },
 }
 

@@ -6,7 +6,7 @@ use clap::Args;
 
 pub const COPY_EXAMPLES: &str = "\
 The command reads all keys at one revision into TMPDIR, and then stores them with their revisions and leases. It changes \
-nothing in etcd. Stop the clients of etcd first: later changes are not copied. Each lease starts its time again.
+nothing in etcd. Stop the clients of etcd first: the command fails if they change keys meanwhile. Each lease starts its time again.
 
 Examples:
   quorate value copy-etcd --from 10.0.0.1:2379 --dry-run
@@ -15,6 +15,7 @@ Examples:
 
 /// Flags of `value copy-etcd`.
 #[derive(Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "independent flags")]
 pub struct CopyArgs {
     /// Address of etcd; several with commas between them
     #[arg(long, value_name = "HOST:PORT", required = true, value_delimiter = ',')]
@@ -40,6 +41,9 @@ pub struct CopyArgs {
     /// Delete all keys and leases that etcd's clients have in this cluster, whatever their prefix is
     #[arg(long)]
     pub replace: bool,
+    /// Accept a copy that lacks the changes which etcd gets while the command runs
+    #[arg(long)]
+    pub allow_changed_source: bool,
     /// Only read and check the keys; needs no agent
     #[arg(long)]
     pub dry_run: bool,

@@ -7,14 +7,16 @@ Exit codes:
   2  usage: a flag or a value was not accepted, by this program or by the agent
   3  no agent can be reached or trusted, or the agent has no view yet
   4  not found
-  5  refused: the state of the cluster does not allow it, or it changed meanwhile; import refused a part
+  5  refused: the state of the cluster does not allow it, or it changed meanwhile; import refused a part;
+     the command would do a harm, and the error names the flag that accepts it
   6  no answer in time, or not recovered within --wait
   7  no quorum (quorate quorum, status --check)
   8  not granted: another session holds it, or not within --wait
   9  a lock, election or name was lost, and the command was stopped
-  10 a service does not run (quorate service why, service apply --wait)
+  10 a service does not run (quorate service why, service apply --wait), or a job has failed (once)
   11 quorum, but another problem (quorate status --check, upgrade --run)
   12 access denied, or a bad access key
+  13 done, but the result lacks data (quorate value copy-etcd, service logs)
   With 1, 3 and 6, the error says if the change may still have been made.
   With a command after --: the exit code of the command; 126 and 127 when it cannot be run.
 
@@ -81,6 +83,8 @@ An existing file is overwritten only with --force. The backup holds settings, ev
 are chosen, definitions of services, durable values, epochs and history. It does not hold the
 members. The file is verified before it gets its name, and only its owner can read it.
 
+The command fails without quorum, and with a backup that may lack data. So does --verify.
+
 Examples:
   quorate backup quorate-$(date +%F).backup
   quorate backup --verify quorate.backup
@@ -88,7 +92,8 @@ Examples:
 
 pub(super) const RESTORE_EXAMPLES: &str = "\
 Members, current voters and running programs stay as they are. Epochs and revisions continue above
-any in the backup or given since. Either everything is restored, or nothing.
+any in the backup or given since. Either everything is restored, or nothing. A restore that can do
+more harm than going back in time is refused, until a flag accepts that risk.
 
 If all machines were lost: start agents on empty data folders, wait until they have quorum, and
 restore with --from-cluster and the uid of the lost cluster, which --dry-run shows.

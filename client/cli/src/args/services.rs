@@ -31,6 +31,9 @@ are texts as in \"500ms\" or \"10s\".
                                                 # min_ready, promote, demote, score, follow,
                                                 # is_promoted, interval, pre_start, max_lag,
                                                 # promote_timeout, demote_timeout
+                                                # replication: \"synchronous\", or \"asynchronous\"
+                                                # if a failover may lose the last writes
+  resource_name = \"p_web\"                       # OCF_RESOURCE_INSTANCE of a resource agent
   pacemaker_commands = true                     # crm_attribute and others, for resource agents
   without_quorum = \"stop\"                       # freeze, carry-on; grace, loss_timeout
   failover = \"auto\"                             # manual
@@ -42,6 +45,8 @@ are texts as in \"500ms\" or \"10s\".
   log = { bytes = \"1MiB\", files = 2 }           # start_timeout, stop_timeout, stop_signal,
                                                 # stop_main_only, outlive_agent, description
   secrets = { PASSWORD = \"/etc/web/password\" }  # read on the node at each start
+  accept_risks = [\"lost-writes\"]                # several-primaries, runs-twice, missing-storage,
+                                                # falling-tokens, node-reset, unknown-parameters
 
   [groups]
   shop = [\"disk\", \"db\", \"web\"]                  # on one node, and started in this order
@@ -50,6 +55,10 @@ Shows what would change and what would run where, asks for confirmation, and the
 that plan. If the services were changed in the meantime, nothing is done. Services that the files
 do not name stay as they are, unless --prune is given. With --wait, exits with 10 when not all
 applied services run in the end.
+
+A definition that can do harm is refused, until accept_risks names that harm. Resource agents, units
+and promoted roles fail over only after a proof that their node is off, unless fencing is \"none\".
+The plan says what each failover will wait for.
 
 Examples:
   quorate service apply services.toml

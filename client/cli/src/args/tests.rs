@@ -33,6 +33,23 @@ fn flag_values_are_validated() {
 }
 
 #[test]
+fn only_reads_can_be_local() {
+    for line in ["names", "sessions", "barrier list", "barrier show a", "lock a --show", "elect a --show"] {
+        assert!(parse(&format!("quorate {line} --local")).is_ok(), "{line}");
+    }
+    for line in ["lock a --local", "lock a --local -- true", "elect a --observe --local", "watch --local"] {
+        assert!(parse(&format!("quorate {line}")).is_err(), "{line}");
+    }
+}
+
+#[test]
+fn periods_that_skip_or_repeat_a_job_are_refused() {
+    let is_valid = |period| parse(&format!("quorate once job --every {period} -- true")).is_ok();
+    assert_eq!(["0s", "999ms", "1month", "3M", "1year"].map(is_valid), [false; 5]);
+    assert_eq!(["1s", "27days", "364days"].map(is_valid), [true; 3]);
+}
+
+#[test]
 fn every_command_has_help_with_an_example() {
     let command = Cli::command();
     let help = command.clone().render_long_help().to_string();

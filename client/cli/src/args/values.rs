@@ -59,8 +59,8 @@ Examples:
 
 const TRANSFER_EXAMPLES: &str = "\
 An export has the paths and bytes of values at one revision, as one JSON object a line. An import copies the file to TMPDIR \
-and checks all of it. Then it sets the values, in transactions of up to 128 values or 1 MiB, and deletes none. Revisions \
-and leases are not imported.
+and checks all of it. Then it sets the values, in transactions of up to 128 values or 1 MiB, and deletes none. They get \
+new revisions. A file with leases, or with jobs of `quorate once`, needs a flag.
 
 Examples:
   quorate value export config/ --file config.jsonl
@@ -69,12 +69,12 @@ Examples:
 
 pub const ONCE_EXAMPLES: &str = "\
 Set up a job of cron or of a systemd timer on several machines, so that the failure of one machine does not stop it. \
-The first machine to start in a period runs the command. The others exit with 0 at once. Periods go by the clock in UTC: \
-1h begins at each full hour. For clocks that differ, a period begins a tenth early, 30 s at most.
+One machine runs the command in each period. The others wait, and exit with 0 when it has succeeded. Periods go by the \
+clock in UTC: 1h begins at each full hour. For clocks that differ, a period begins a tenth early, 30 s at most.
 
-When the command fails, the job counts as done. With --retry the other machines wait instead, and the next one runs the \
-command if it fails or its machine dies. Then it never runs twice at once: it holds a lock, and is stopped if no agent \
-answers within --ttl. `quorate value get once/NAME` says which machine ran it last.
+A run never starts beside the last one: it holds a lock, and is stopped if no agent answers within --ttl. If the command \
+fails or its machine dies, the others exit with 10, since the job may have done a part of its work. With --retry, the \
+next one runs it instead. `quorate value get once/NAME` says which machine ran it last.
 
 Examples:
   quorate once backup --every 1day -- ./backup.sh
@@ -178,7 +178,7 @@ pub struct ReadArgs {
     pub revision: Option<u64>,
     /// Read the agent's own copy, which may be out of date; works without quorum at a voter
     #[arg(long)]
-    local: bool,
+    pub local: bool,
 }
 
 impl ReadArgs {
@@ -254,6 +254,9 @@ pub struct ExportArgs {
     /// Overwrite the file if it exists
     #[arg(long)]
     pub force: bool,
+    /// Accept an export that lacks the paths which the access rules hide from you
+    #[arg(long)]
+    pub allow_incomplete: bool,
 }
 
 /// Flags of `value import`.
@@ -264,6 +267,12 @@ pub struct ImportArgs {
     /// Only check the file; needs no agent
     #[arg(long)]
     pub dry_run: bool,
+    /// Import values that had a lease, although they will no longer expire
+    #[arg(long)]
+    pub drop_leases: bool,
+    /// Import the records of `quorate once`, although their jobs will count as done in the current period
+    #[arg(long)]
+    pub mark_jobs_done: bool,
 }
 
 /// Flags of `value delete`.
@@ -278,9 +287,12 @@ pub struct DeleteArgs {
     /// Bounds for `prefix` and `all`.
     #[command(flatten)]
     pub bounds: BoundArgs,
-    /// Delete all values of the cluster, or all between --start and --end
+    /// Delete all values of the cluster, or all between --start and --end; asks first
     #[arg(long, conflicts_with_all = ["path", "prefix"])]
     pub all: bool,
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    pub yes: bool,
     /// Only when the value was last changed at this revision
     #[arg(long, value_name = "REVISION", conflicts_with_all = ["prefix", "all"])]
     pub if_revision: Option<u64>,
@@ -323,6 +335,9 @@ pub struct ConditionArgs {
     /// Only while all locks, elections and names around this command are held
     #[arg(long)]
     pub fenced: bool,
+    /// With --fenced: go on although grants of another cluster or level cannot be checked
+    #[arg(long, requires = "fenced")]
+    pub allow_unchecked_grants: bool,
     /// Only while this lock, election or name is held under this token; may be repeated
     #[arg(long = "held", value_name = "NAME=EPOCH.COUNTER", value_parser = parse_held_condition)]
     pub held: Vec<v1::ValueCondition>,
@@ -357,17 +372,19 @@ pub struct TxnArgs {
 
 /// Flags of `once`.
 #[derive(Debug, Args)]
-#[command(group(clap::ArgGroup::new("session").args(["ttl", "tied", "label"]).multiple(true).requires("retry")))]
 pub struct OnceArgs {
     /// Name of the job, the same on all machines
     pub name: String,
     /// The period in which it is run once, as in 1h or 1day
-    #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "DURATION", value_parser = parse_period)]
     pub every: Duration,
-    /// Wait for the machine that runs the command, and take over if it fails or dies
+    /// Run the command again in this period if a run has failed, or its machine has died; it must be safe to repeat
     #[arg(long)]
     pub retry: bool,
-    /// The session of `retry`.
+    /// Keep the job's record and lock below services/NAME, which that service may use without a rule
+    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
+    pub service: Option<String>,
+    /// The session that holds the job's lock.
     #[command(flatten)]
     pub session: SessionArgs,
     /// Command to run, and its arguments
@@ -390,6 +407,23 @@ fn parse_revision_condition(text: &str) -> Result<v1::ValueCondition, String> {
 fn parse_held_condition(text: &str) -> Result<v1::ValueCondition, String> {
     let (path, token) = text.rsplit_once('=').ok_or_else(|| format!("{text:?} is not NAME=EPOCH.COUNTER"))?;
     held_under(path, token)
+}
+
+/// Refuses the periods with which a job would be skipped or repeated.
+fn parse_period(text: &str) -> Result<Duration, String> {
+    // The lengths of `1month` and `1year`.
+    const MONTH_SECONDS: u64 = 2_630_016;
+    const YEAR_SECONDS: u64 = 31_557_600;
+    let period = humantime::parse_duration(text).map_err(|error| error.to_string())?;
+    let problem = match period.as_secs() {
+        0 => "with a period below 1s, every machine may run the job: to take turns, use `quorate lock`",
+        YEAR_SECONDS => "a year is 365.25 days here, so a yearly job can be skipped: use 364days",
+        seconds if seconds.is_multiple_of(MONTH_SECONDS) => {
+            "a month is 30.44 days here, so a monthly job can be skipped: use 27days for each month"
+        }
+        _ => return Ok(period),
+    };
+    Err(problem.to_owned())
 }
 
 fn parse_ttl(text: &str) -> Result<Duration, String> {

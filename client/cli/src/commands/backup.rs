@@ -4,16 +4,17 @@ use std::fs::File;
 use std::io::Seek;
 use std::path::Path;
 
-use quorate::{BackupReader, Client, Error};
+use quorate::{BackupOptions, BackupReader, Error, Reason};
 use quorate_backup::{Decoder, Error as FormatError, Summary};
 use tokio::io::AsyncWriteExt;
 
 use crate::app::App;
-use crate::args::BackupArgs;
+use crate::args::{BackupArgs, GapArgs};
 use crate::failure::Failure;
 use crate::files::{self, unusable};
 use crate::json;
 use crate::output::Output;
+use crate::risk::{self, Risk};
 use crate::text::backup as text;
 
 /// Maximum number of attempts at a backup when the connection is lost.
@@ -28,10 +29,12 @@ struct WrittenBackup {
 
 pub async fn run(mut app: App, args: BackupArgs) -> Result<(), Failure> {
     if files::is_stdio(&args.file) {
-        return copy_chunks(app.client.read_backup().await?, &files::private_stdout()?, &app.out).await.map(drop);
+        return copy_chunks(&app, &args.gaps, begin(&app, &args.gaps).await?, &files::private_stdout()?)
+            .await
+            .map(drop);
     }
     let fill = async |file: &File| {
-        let backup = download(&app.client, file, &app.out).await?;
+        let backup = download(&app, &args.gaps, file).await?;
         backup.summary.iter().try_for_each(|new| check_replacement(&args.file, new))?;
         Ok(backup)
     };
@@ -60,32 +63,47 @@ fn check_replacement(path: &Path, new: &Summary) -> Result<(), Failure> {
 }
 
 /// Checks a file without an agent.
-pub fn verify(mut out: Output, path: &Path) -> Result<(), Failure> {
-    let file = files::open(path).map_err(|error| unusable(path, error))?;
-    let summary = quorate_backup::verify(file).map_err(|error| unusable(path, error))?;
-    warn_of_gaps(&out, &summary);
-    if summary.value_count.is_none() {
-        // The key names the effect: a restore of a backup without values keeps the cluster's values.
-        out.warn("values_kept", text::NO_VALUES_WARNING);
-    }
+pub fn verify(mut out: Output, args: &BackupArgs) -> Result<(), Failure> {
+    let file = files::open(&args.file).map_err(|error| unusable(&args.file, error))?;
+    let summary = quorate_backup::verify(file).map_err(|error| unusable(&args.file, error))?;
+    let risks = risks(Ok(&summary), &args.gaps);
     let verified = json::VerifiedBackup::from(summary);
-    Ok(out.show(&verified, |_| text::verify_result(&verified))?)
+    let shown = out.show(&verified, |_| text::verify_result(&verified));
+    // A closed pipe counts as a success, so it must not hide the verdict.
+    risk::check(&out, "the file is undamaged, but may lack data", risks)?;
+    Ok(shown?)
 }
 
-/// Warns of the data that a backup may lack.
-pub fn warn_of_gaps(out: &Output, summary: &Summary) {
-    if summary.stale {
-        out.warn("stale_backup", text::STALE_WARNING);
-    }
-    if summary.etcd_copy_incomplete {
-        out.warn("etcd_copy_incomplete", text::INCOMPLETE_COPY_WARNING);
-    }
+/// Returns the ways in which a backup may lack data, given its summary or the reason why it has none.
+pub fn risks(summary: Result<&Summary, &FormatError>, gaps: &GapArgs) -> Vec<Risk> {
+    let summary = match summary {
+        Ok(summary) => summary,
+        Err(error) => {
+            let text = format!("the backup cannot be verified: {error}");
+            return vec![Risk {
+                kind: "unverified",
+                text,
+                flag: "--allow-unverified",
+                is_accepted: gaps.allow_unverified,
+            }];
+        }
+    };
+    let (stale, incomplete) = (("--allow-stale", gaps.allow_stale), ("--allow-incomplete", gaps.allow_incomplete));
+    let all = [
+        (summary.stale, "stale_backup", text::STALE_RISK, stale),
+        (summary.etcd_copy_incomplete, "etcd_copy_incomplete", text::INCOMPLETE_COPY_RISK, incomplete),
+        (summary.value_count.is_none(), "values_kept", text::NO_VALUES_RISK, incomplete),
+    ];
+    let present = all.into_iter().filter(|(is_present, ..)| *is_present);
+    present
+        .map(|(_, kind, text, (flag, is_accepted))| Risk { kind, text: text.to_owned(), flag, is_accepted })
+        .collect()
 }
 
-async fn download(client: &Client, mut file: &File, out: &Output) -> Result<WrittenBackup, Failure> {
+async fn download(app: &App, gaps: &GapArgs, mut file: &File) -> Result<WrittenBackup, Failure> {
     let mut attempts = 1;
     loop {
-        match copy_chunks(client.read_backup().await?, file, out).await {
+        match copy_chunks(app, gaps, begin(app, gaps).await?, file).await {
             Err(Failure::Call(Error::Unavailable { .. })) if attempts < MAX_ATTEMPTS => {
                 attempts += 1;
                 file.set_len(0)?;
@@ -96,8 +114,23 @@ async fn download(client: &Client, mut file: &File, out: &Output) -> Result<Writ
     }
 }
 
+async fn begin(app: &App, gaps: &GapArgs) -> Result<BackupReader, Failure> {
+    app.client.read_backup_with(BackupOptions::new().allow_stale(gaps.allow_stale)).await.map_err(|error| {
+        if gaps.allow_stale || error.reason() != Some(&Reason::Stale) {
+            return error.into();
+        }
+        let advice = "give the endpoint of a voter with quorum, or add --allow-stale for a backup that may lack confirmed changes";
+        Failure::Advised { error, advice }
+    })
+}
+
 /// Writes and checks chunks as they arrive.
-async fn copy_chunks(mut reader: BackupReader, file: &File, out: &Output) -> Result<WrittenBackup, Failure> {
+async fn copy_chunks(
+    app: &App,
+    gaps: &GapArgs,
+    mut reader: BackupReader,
+    file: &File,
+) -> Result<WrittenBackup, Failure> {
     // A slow pipe must not keep the connection from answering the agent's pings.
     let mut file = tokio::fs::File::from_std(file.try_clone()?);
     let mut decoder = Ok(Decoder::default());
@@ -107,21 +140,29 @@ async fn copy_chunks(mut reader: BackupReader, file: &File, out: &Output) -> Res
         file.flush().await?;
     }
     let summary = match decoder.and_then(Decoder::finish) {
-        Ok(summary) => {
-            warn_of_gaps(out, &summary);
-            Some(summary)
-        }
-        Err(error @ FormatError::Newer { .. }) => {
-            out.warn("unverified", &format!("the backup was not verified: {error}"));
-            None
-        }
+        summary @ (Ok(_) | Err(FormatError::Newer { .. })) => summary,
         Err(error) => return Err(Failure::BadBackup(error)),
     };
-    Ok(WrittenBackup { bytes: reader.total_bytes(), summary })
+    risk::check(&app.out, "no backup was made", risks(summary.as_ref(), gaps))?;
+    Ok(WrittenBackup { bytes: reader.total_bytes(), summary: summary.ok() })
 }
 
 fn check_chunk(mut decoder: Decoder, chunk: &[u8]) -> Result<Decoder, FormatError> {
     decoder.push(chunk);
     while decoder.next_part()?.is_some() {}
     Ok(decoder)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn later_format_is_accepted_only_by_its_own_flag() {
+        for allow_unverified in [false, true] {
+            let gaps = GapArgs { allow_stale: true, allow_incomplete: true, allow_unverified };
+            let risks = risks(Err(&FormatError::Newer { found: 9, supported: 1 }), &gaps);
+            assert!(matches!(&risks[..], [risk] if risk.is_accepted == allow_unverified));
+        }
+    }
 }

@@ -17,13 +17,15 @@ pub async fn run(mut app: App, action: BarrierAction) -> Result<(), Failure> {
     match action {
         BarrierAction::Enter(args) => enter(app, args).await,
         BarrierAction::List(args) => {
-            let response = app.client.barriers(&args.prefix).await?;
+            let response = app.client.barriers_with(&args.prefix, args.lookup.options()).await;
+            let response = response.map_err(|error| Failure::of_read(error, args.lookup.local))?;
             app.note_filtered(response.header.as_ref());
             show(&mut app, response.header.as_ref(), &response.barriers)
         }
         BarrierAction::Close { name } => close(app, &name).await,
-        BarrierAction::Show { name } => {
-            let response = app.client.barrier(&name).await?;
+        BarrierAction::Show { name, lookup } => {
+            let response = app.client.barrier_with(&name, lookup.options()).await;
+            let response = response.map_err(|error| Failure::of_read(error, lookup.local))?;
             show(&mut app, response.header.as_ref(), response.barrier.as_slice())
         }
     }

@@ -20,7 +20,8 @@ const REJOIN_DELAY: Duration = Duration::from_secs(1);
 
 pub async fn run(mut app: App, args: ElectArgs) -> Result<(), Failure> {
     if args.show {
-        let response = app.client.leader(&args.name).await?;
+        let response = app.client.leader_with(&args.name, args.lookup.options()).await;
+        let response = response.map_err(|error| Failure::of_read(error, args.lookup.local))?;
         return show(&mut app, response.header.as_ref(), response.leader.as_ref());
     }
     if args.observe {

@@ -8,6 +8,7 @@ use crate::confirm::confirm;
 use crate::failure::Failure;
 use crate::formatting::{duration_text, escape};
 use crate::json::FreeOutput;
+use crate::risk::{self, Risk};
 use crate::service_status::awaits_operator;
 use crate::text::coordination as text;
 
@@ -18,11 +19,11 @@ const RISK_WARNING: &str = "If its program still runs, two programs may act on t
 pub async fn run(app: App, args: FreeArgs) -> Result<(), Failure> {
     match &args.name {
         Some(name) => free(app, name, &args).await,
-        None => free_all(app, args.yes).await,
+        None => free_all(app, &args).await,
     }
 }
 
-async fn free_all(mut app: App, yes: bool) -> Result<(), Failure> {
+async fn free_all(mut app: App, args: &FreeArgs) -> Result<(), Failure> {
     let mut question =
         "All reserved locks, elections and names will be free at once. If former holders still run, two programs may \
          act on the same data."
@@ -33,12 +34,12 @@ async fn free_all(mut app: App, yes: bool) -> Result<(), Failure> {
     let manual: Vec<_> = manual.map(|instance| format!("{}/{}", instance.service, instance.instance)).collect();
     if !manual.is_empty() {
         let text = escape(&format!("this also confirms the manual failover of {}", manual.join(", ")));
-        if yes {
-            app.out.warn("manual_failover", &text);
-        }
         question += &format!(" Note that {text}.");
+        let (flag, is_accepted) = ("--confirm-manual-failover", args.confirm_manual_failover);
+        let risk = args.yes.then_some(Risk { kind: "manual_failover", text, flag, is_accepted });
+        risk::check(&app.out, "nothing was freed", risk)?;
     }
-    confirm(&question, yes)?;
+    confirm(&question, args.yes)?;
     app.client.end_reservation(None).await?;
     app.report(&FreeOutput::default(), "nothing is reserved any more")
 }

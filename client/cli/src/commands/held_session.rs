@@ -168,7 +168,7 @@ impl HeldSession {
                 _ = self.signals.next() => return Ok(()),
             }
         }
-        let mut job = Job::start(command, env, Some(&self.session))?;
+        let mut job = Job::start(command, env, &self.session)?;
         loop {
             tokio::select! {
                 biased;

@@ -13,14 +13,15 @@ use crate::{json, text};
 
 pub async fn run(mut app: App, args: LockArgs) -> Result<(), Failure> {
     if args.show {
-        return show(&mut app, &args.name).await;
+        return show(&mut app, &args).await;
     }
     with_session(app.client.clone(), &args.session, "", args.wait.wait, async |held| hold(&mut app, held, &args).await)
         .await
 }
 
-async fn show(app: &mut App, path: &str) -> Result<(), Failure> {
-    let response = app.client.lock(path).await?;
+async fn show(app: &mut App, args: &LockArgs) -> Result<(), Failure> {
+    let response = app.client.lock_with(&args.name, args.lookup.options()).await;
+    let response = response.map_err(|error| Failure::of_read(error, args.lookup.local))?;
     Ok(app.out.show(&json::Lock::from(&response), |paint| text::coordination::lock(&response, paint))?)
 }
 

@@ -31,22 +31,18 @@ async fn show(mut app: App, args: LogsArgs) -> Result<(), Failure> {
         for line in &response.lines {
             app.out.show_line(&json::OutputLine::from(line), |_| text::output_line(line))?;
         }
-        if response.silent_nodes != silent_nodes {
-            silent_nodes = response.silent_nodes;
-            warn_of_silent_nodes(&silent_nodes);
-        }
+        let gap = (!response.silent_nodes.is_empty()).then(|| {
+            escape(&format!("no answer from {}: the output from there is missing", response.silent_nodes.join(", ")))
+        });
         if !args.follow {
-            return Ok(());
+            return gap.map_or(Ok(()), |text| Err(Failure::Incomplete(text)));
         }
+        if let Some(text) = gap.filter(|_| response.silent_nodes != silent_nodes) {
+            app.out.warn("silent_nodes", &text);
+        }
+        silent_nodes = response.silent_nodes;
         request.after = response.next;
         request.wait = LONG_POLL_TIMEOUT.try_into().ok();
-    }
-}
-
-fn warn_of_silent_nodes(silent_nodes: &[String]) {
-    if !silent_nodes.is_empty() {
-        let names: Vec<String> = silent_nodes.iter().map(|name| escape(name)).collect();
-        eprintln!("quorate: no answer from {}: the output from there is missing", names.join(", "));
     }
 }
 

@@ -12,7 +12,7 @@ use crate::confirm::confirm;
 use crate::failure::Failure;
 use crate::formatting::escape;
 use crate::json::Decision;
-use crate::service_status::{ServiceStatus, first_in_group};
+use crate::service_status::{ServiceStatus, first_in_group, needs_proof_by_default};
 use crate::text::services as text;
 
 /// Timeout until services run on without their agents. Only then can the agents be stopped.
@@ -114,11 +114,11 @@ async fn confirm_starts(app: &App, scope: &ScopeArgs) -> Result<(), Failure> {
     let is_scope =
         |entry: &Maintenance| entry.node_name == to_message(scope).node_name && entry.service == scope.service;
     let services: Vec<_> = list.services.iter().filter_map(|entry| entry.service.as_ref()).collect();
-    if fenced_commands(&services, true).is_empty() || !list.maintenance.iter().any(is_scope) {
+    let commands = fenced_commands(&services);
+    if commands.is_empty() || !list.maintenance.iter().any(is_scope) {
         return Ok(());
     }
     let recovery = app.recovery().await?;
-    let has_device = recovery.fencing.iter().any(|node| !node.levels.is_empty() || node.watchdog.is_some());
     let is_maintenance = |obstacle: &v1::PlacementObstacle| {
         obstacle.reason.starts_with("in maintenance") && (scope.node.is_empty() || obstacle.node_name == scope.node)
     };
@@ -126,7 +126,7 @@ async fn confirm_starts(app: &App, scope: &ScopeArgs) -> Result<(), Failure> {
         recovery.unplaced.iter().any(|entry| entry.service == *name && entry.obstacles.iter().any(is_maintenance))
             || recovery.blocked.iter().any(|entry| entry.service == *name)
     };
-    let names = Vec::from_iter(fenced_commands(&services, has_device).into_iter().filter(is_waiting));
+    let names = Vec::from_iter(commands.into_iter().filter(is_waiting));
     if names.is_empty() {
         return Ok(());
     }
@@ -140,15 +140,10 @@ async fn confirm_starts(app: &App, scope: &ScopeArgs) -> Result<(), Failure> {
     })
 }
 
-/// Returns the commands in groups that may require fencing. With a fence device, any resource may be storage that
-/// requires it by default.
-fn fenced_commands<'a>(services: &[&'a v1::Service], has_device: bool) -> Vec<&'a str> {
+/// Returns the commands in groups that may require fencing.
+fn fenced_commands<'a>(services: &[&'a v1::Service]) -> Vec<&'a str> {
     let first = first_in_group(services.iter().copied());
-    let may_require = |service: &v1::Service| match service.fencing() {
-        Fencing::Required => true,
-        Fencing::None => false,
-        Fencing::Unspecified => has_device && matches!(service.kind, Some(Kind::Ocf(_) | Kind::Systemd(_))),
-    };
+    let may_require = |service: &v1::Service| service.fencing() == Fencing::Required || needs_proof_by_default(service);
     let groups: BTreeSet<_> =
         services.iter().filter(|service| may_require(service)).map(|service| first(&service.name)).collect();
     let commands = services.iter().filter(|service| matches!(service.kind, Some(Kind::Program(_))));

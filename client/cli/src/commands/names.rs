@@ -6,7 +6,7 @@ use quorate::v1::{self, watch_names_response::Message};
 
 use super::held_session::{HeldSession, NameGrant, with_session};
 use crate::app::App;
-use crate::args::{BindArgs, PrefixArgs};
+use crate::args::{BindArgs, ListArgs, PrefixArgs};
 use crate::failure::Failure;
 use crate::formatting::{enum_name, escape};
 use crate::json::{self, NameChange};
@@ -15,8 +15,9 @@ use crate::text::coordination as text;
 use crate::watch::with_warnings;
 
 /// Lists bindings.
-pub async fn list(mut app: App, args: PrefixArgs) -> Result<(), Failure> {
-    let response = app.client.names(&args.prefix).await?;
+pub async fn list(mut app: App, args: ListArgs) -> Result<(), Failure> {
+    let response = app.client.names_with(&args.prefix, args.lookup.options()).await;
+    let response = response.map_err(|error| Failure::of_read(error, args.lookup.local))?;
     app.note_filtered(response.header.as_ref());
     Ok(app.out.show(&json::Names::from(&response), |paint| text::bindings(&response.bindings, paint))?)
 }

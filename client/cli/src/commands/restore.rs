@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use futures_util::{Stream, stream};
 use quorate::{Client, v1};
+use quorate_backup::Error as FormatError;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::task::spawn_blocking;
 
@@ -18,6 +19,7 @@ use crate::confirm::confirm;
 use crate::failure::Failure;
 use crate::files::{self, unusable};
 use crate::json;
+use crate::risk::{self, Risk};
 use crate::text::{backup as text, history};
 
 /// Maximum size of a backup file, in bytes.
@@ -31,17 +33,24 @@ pub async fn run(mut app: App, args: RestoreArgs) -> Result<(), Failure> {
     // The agent's check takes precedence: the agent may know a later format, and its refusal has a machine-readable
     // reason.
     let mut response = send(&app.client, &file, &args, true).await?;
-    match verification {
-        Ok(summary) => super::backup::warn_of_gaps(&app.out, &summary),
-        Err(error @ quorate_backup::Error::Damaged(_)) => return Err(unusable(&args.file, error)),
-        Err(_) => {}
-    }
-    if response.values_kept {
-        app.out.warn("values_kept", text::NO_VALUES_WARNING);
-    }
-    if response.voter_policy_differs {
-        app.out.warn("voter_policy_differs", text::VOTER_POLICY_WARNING);
-    }
+    let mut risks = match verification {
+        Ok(_) | Err(FormatError::Newer { .. }) => super::backup::risks(verification.as_ref(), &args.gaps),
+        Err(error @ FormatError::Damaged(_)) => return Err(unusable(&args.file, error)),
+        Err(_) => Vec::new(),
+    };
+    risks.extend(response.voter_policy_differs.then(|| Risk {
+        kind: "voter_policy_differs",
+        text: text::VOTER_POLICY_RISK.to_owned(),
+        flag: "--allow-voter-change",
+        is_accepted: args.allow_voter_change,
+    }));
+    risks.extend(response.has_etcd_clients.then(|| Risk {
+        kind: "etcd_leases",
+        text: text::ETCD_RISK.to_owned(),
+        flag: "--allow-etcd-rollback",
+        is_accepted: args.allow_etcd_rollback,
+    }));
+    risk::check(&app.out, "nothing was restored", risks)?;
     for service in &response.disabled_services {
         app.out.warn("service_disabled", &text::disabled_warning(service));
     }
@@ -49,11 +58,6 @@ pub async fn run(mut app: App, args: RestoreArgs) -> Result<(), Failure> {
         let text = "the access keys of the backup are disabled, since some may have been revoked after it: see \
                     `quorate access key list`, and run `quorate access key enable ID` for those that you still trust";
         app.out.warn("keys_disabled", text);
-    }
-    if response.has_etcd_clients {
-        let text = "the restore takes back the locks and leader keys of etcd's clients: stop those clients first, or \
-                    two of them may act as holders; the keys of a lease that has ended or changed go after one time to live";
-        app.out.warn("etcd_leases", text);
     }
     if !args.dry_run {
         confirm(&history::restore_prompt(&response), args.yes)?;

@@ -164,7 +164,8 @@ fn show_plan(
     if !app.out.is_json() {
         let mut plan = plan.clone();
         let reasons = plan.shifts.iter_mut().chain(&mut plan.restarts).map(|shift| &mut shift.reason);
-        reasons.chain(&mut plan.warnings).for_each(qualify);
+        let waits = plan.failover_waits.iter_mut().map(|wait| &mut wait.reason);
+        reasons.chain(waits).chain(&mut plan.warnings).for_each(qualify);
         let text = text::plan(&plan, &before, &after, app.out.paint());
         app.out.verbatim(|out| out.text(&text))?;
     } else if !options.yes && !options.dry_run {
@@ -329,31 +330,10 @@ async fn restart(app: &App, name: &str, node: Option<&str>) -> Result<v1::Contro
     Ok(app.client.restart_instance(&service, index, node.unwrap_or_default()).await?)
 }
 
-/// Returns services to their previous definitions in one step, and warns of those that lose their fencing or their group.
-async fn roll_back(app: &App, names: &[String]) -> Result<v1::ControlServiceResponse, Failure> {
-    let find = |services: &v1::ListServicesResponse, name: &str| {
-        services
-            .services
-            .iter()
-            .filter_map(|service| service.service.clone())
-            .find(|service| service.name == name)
-            .unwrap_or_default()
-    };
-    let (names, before) = (Vec::from_iter(names.iter().map(String::as_str)), app.client.services().await?);
-    let response = app.client.roll_back_services(&names, before.revision).await?;
-    let Ok(after) = app.client.services().await else { return Ok(response) };
-    for name in names {
-        let (old, new) = (find(&before, name), find(&after, name));
-        if old.fencing() == v1::Fencing::Required && new.fencing() != v1::Fencing::Required {
-            app.out
-                .warn("fencing", &escape(&format!("the previous definition of {name} lacks fencing = \"required\"")));
-        }
-        let [old, new] = [old, new].map(|service| service.placement.unwrap_or_default().with);
-        if !old.is_empty() && new.is_empty() {
-            app.out.warn("group", &escape(&format!("{name} leaves the group of {old}, and may run without it")));
-        }
-    }
-    Ok(response)
+/// Returns services to their previous definitions in one step.
+async fn roll_back(app: &App, names: &[String]) -> Result<v1::ControlServiceResponse, Error> {
+    let names = Vec::from_iter(names.iter().map(String::as_str));
+    app.client.roll_back_services(&names, app.client.services().await?.revision).await
 }
 
 pub(super) fn recovery_hint(recovery: Option<&v1::Recovery>) -> &'static str {

@@ -13,6 +13,7 @@ use crate::confirm::confirm;
 use crate::failure::Failure;
 use crate::formatting::{escape, plural};
 use crate::json::Decision;
+use crate::risk::{self, Risk};
 use crate::service_status::{describe_failed_stop, has_unrecorded_end};
 use crate::text::recovery::changes;
 
@@ -23,12 +24,20 @@ const UPDATE_TIMEOUT: Duration = Duration::from_secs(30);
 const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time without an answer after which the agents count as gone.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
+/// The kind of the warning that the cluster of clusters loses quorum.
+const QUORUM_KIND: &str = "quorum";
 
-pub async fn run(mut app: App, yes: bool, global: GlobalArgs) -> Result<(), Failure> {
+pub async fn run(mut app: App, yes: bool, end_quorum: bool, global: GlobalArgs) -> Result<(), Failure> {
     let before = app.recovery().await?;
     let agents = plural(before.nodes.len(), "agent");
     for (kind, text) in site_warnings(&app, global).await.unwrap_or_default() {
-        app.out.warn(kind, &escape(&text));
+        // On a terminal, the answer to the question accepts the loss of quorum.
+        let is_accepted = kind != QUORUM_KIND || end_quorum || !yes;
+        risk::check(
+            &app.out,
+            "nothing was stopped",
+            [Risk { kind, text: escape(&text), flag: "--end-quorum", is_accepted }],
+        )?;
     }
     confirm(&format!("All services will stop, and then {agents}."), yes)?;
     let response = app.client.shut_down_cluster().await?;
@@ -112,7 +121,7 @@ async fn site_warnings(app: &App, global: GlobalArgs) -> Option<Vec<(&'static st
     let (quorum, defined, recovery) =
         tokio::try_join!(above.explain_quorum(request), above.services(), above.recovery()).ok()?;
     if !quorum.kept {
-        return Some(vec![("quorum", format!("{level} will lose quorum, so tickets stop in all sites"))]);
+        return Some(vec![(QUORUM_KIND, format!("{level} will lose quorum, so tickets stop in all sites"))]);
     }
     let is_manual = |name: &str| {
         let mut tickets = defined.services.iter().filter_map(|ticket| ticket.service.as_ref());

@@ -15,9 +15,6 @@ use crate::{json, text};
 pub async fn run(mut app: App, args: StatusArgs, global: &GlobalArgs) -> Result<(), Failure> {
     let health = query_all_levels(&app, global).await?;
     app.out.show(&json::Status::from(&health), |paint| text::status::status(&health, paint))?;
-    for warning in health.services.iter().flat_map(|state| &state.recovery.warnings) {
-        app.out.warn("fencing", warning);
-    }
     match args.check {
         true if !health.best().has_quorum() => Err(Failure::NoQuorum),
         true if !health.problems.is_empty() => Err(Failure::Unhealthy),

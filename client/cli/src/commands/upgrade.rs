@@ -133,6 +133,8 @@ async fn upgrade(app: &mut App, args: &UpgradeArgs, global: GlobalArgs) -> Resul
     }
     if !app.out.is_json() {
         app.out.text(&(text::upgrade::plan(&plan, app.out.paint()) + "\n"))?;
+    } else {
+        plan.notices.iter().for_each(|notice| app.out.warn(notice.kind, &notice.text));
     }
     if restarts > 0 {
         confirm(&format!("This restarts {}.", plural(restarts, "agent")), args.yes)?;

@@ -17,7 +17,7 @@ pub async fn run(app: App, action: ValueAction) -> Result<(), Failure> {
         ValueAction::List { selection, paths_only, etcd: true } => etcd::list(app, &selection, paths_only).await,
         ValueAction::Count { selection, etcd: true } => etcd::count(app, &selection).await,
         ValueAction::CopyEtcd(args) => etcd::copy(app, args).await,
-        ValueAction::Get { path, read, .. } => read::get(app, &path, read.options()).await,
+        ValueAction::Get { path, read, .. } => read::get(app, &path, &read).await,
         ValueAction::List { selection, paths_only, .. } => read::list(app, &selection, paths_only).await,
         ValueAction::Count { selection, .. } => read::count(app, &selection).await,
         ValueAction::Watch(args) => until_interrupted(read::watch(app, args)).await,

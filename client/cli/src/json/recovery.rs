@@ -149,7 +149,13 @@ objects! {
             .iter()
             .map(|failover| (failover.service.clone(), failover.time.as_ref().and_then(seconds)))
             .collect(),
+        failover_waits: Vec<FailoverWait> = list(&response.failover_waits),
         recovery: Option<Recovery> = recovery.map(Recovery::from),
+    }
+
+    struct FailoverWait from(wait: &v1::FailoverWait) {
+        service: String,
+        reason: String,
     }
 }
 

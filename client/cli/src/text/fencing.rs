@@ -20,7 +20,6 @@ pub fn list(recovery: &v1::Recovery, is_above: bool, paint: Paint) -> String {
         table.add_row(first.into_iter().chain(cells.map(|text| paint.plain_cell(or_dash(&text)))));
         notes += &node_notes(node);
     }
-    notes.extend(recovery.warnings.iter().map(|warning| format!("! {}\n", escape(warning))));
     let empty_text = match is_above {
         true => "no ticket needs a proof\n",
         false => "no fence devices are defined: `quorate fence apply FILE.toml` defines some\n",

@@ -243,6 +243,13 @@ pub fn plan(
         let services = escape(&services.join(", "));
         text += &format!("  failover of {services}: at most {time} after a lost node's detection and lease\n");
     }
+    let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for wait in &response.failover_waits {
+        by_reason.entry(&wait.reason).or_default().push(&wait.service);
+    }
+    for (reason, services) in by_reason {
+        text += &format!("  failover of {} waits for {}\n", escape(&services.join(", ")), escape(reason));
+    }
     for warning in &response.warnings {
         text += &(paint.text(format!("! {}", escape(warning)), Tone::Warning) + "\n");
     }
@@ -297,6 +304,21 @@ fn shift_line(shift: &v1::Shift) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn plan_names_each_wait_of_a_failover_once() {
+        let wait =
+            |(service, reason): (&str, &str)| v1::FailoverWait { service: service.into(), reason: reason.into() };
+        let response = v1::ApplyServicesResponse {
+            changes: vec![v1::ServiceChange { name: "db".into(), kind: ChangeKind::Added.into(), ..<_>::default() }],
+            failover_waits: [("db", "a proof"), ("db", "its data"), ("vip", "a proof")].map(wait).into(),
+            ..<_>::default()
+        };
+        assert_eq!(
+            plan(&response, &BTreeMap::new(), &BTreeMap::new(), Paint::NONE),
+            "+ db is added\n  failover of db, vip waits for a proof\n  failover of db waits for its data\n"
+        );
+    }
 
     #[test]
     fn plan_shows_changed_values_and_moves() {

@@ -6,7 +6,7 @@ use crate::formatting::{escape, join_names};
 use crate::output::{Paint, Tone};
 use crate::upgrade::{Feature, Plan, Role, UpgradeStep};
 
-/// The members, the features, and the obstacles.
+/// The members, the features, the notices and the obstacles.
 pub fn plan(plan: &Plan, paint: Paint) -> String {
     let nodes = plan.nodes.iter().map(|step| {
         let role = match step.role {
@@ -23,9 +23,13 @@ pub fn plan(plan: &Plan, paint: Paint) -> String {
     let features = paint.plain_table(["FEATURE", "STATE"], features);
     let obstacles =
         plan.obstacles.iter().map(|text| format!("{} {}\n", paint.text("Obstacle:", Tone::Bad), escape(text)));
-    let obstacles: String = obstacles.collect();
-    let gap = if obstacles.is_empty() { "" } else { "\n" };
-    format!("{nodes}\n{features}{gap}{obstacles}")
+    let notices = plan
+        .notices
+        .iter()
+        .map(|notice| format!("{} {}\n", paint.text("Change:", Tone::Warning), escape(&notice.text)));
+    let remarks: String = notices.chain(obstacles).collect();
+    let gap = if remarks.is_empty() { "" } else { "\n" };
+    format!("{nodes}\n{features}{gap}{remarks}")
 }
 
 fn join_all<'a>(items: impl IntoIterator<Item = &'a String>) -> String {

@@ -10,7 +10,7 @@ use quorate_backup::{VALUES_MARKER, encode_block, encode_head};
 use quorate_proto::store::v1::{Backup, BackupValues};
 use tonic::Status;
 
-use crate::runner::{RunningCommand, command, failure, json, run, stdout};
+use crate::runner::{RunningCommand, assert_contains_all, command, failure, json, run, stderr, stdout};
 use crate::support::{MockAgent, Step};
 
 /// Returns a backup of this cluster, with no values. The backup is stale if the cluster is named "stale".
@@ -126,18 +126,38 @@ async fn a_backup_needs_an_agent() {
 }
 
 #[tokio::test]
-async fn d3_damaged_backup_is_discarded_and_stale_backup_warns() {
+async fn d3_damaged_backup_is_discarded_and_stale_backup_needs_a_flag() {
     let agent = MockAgent::start("n1").await;
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("q.backup").display().to_string();
     agent.backup(chunks(backup_bytes("one").split_last().unwrap().1));
     let (code, line) = failure(&[&agent.address], &format!("backup {path}")).await;
     assert!(code == 1 && line.contains("damaged") && file_names(folder.path()).is_empty(), "{line}");
-    agent.backup(chunks(&backup_bytes("stale")));
-    for command in ["backup", "backup --verify", "restore --dry-run"] {
-        let output = run(&[&agent.address], &format!("{command} {path}")).await;
-        assert!(output.status.success() && output.stderr.starts_with(b"warning: the backup is stale"), "{output:?}");
+    (0..2).for_each(|_| agent.backup(chunks(&backup_bytes("stale"))));
+    for (command, files) in [("backup", 0), ("backup --verify", 1), ("restore --yes", 1)] {
+        let (code, line) = failure(&[&agent.address], &format!("{command} {path}")).await;
+        assert!(code == 5 && line.contains("--allow-stale") && file_names(folder.path()).len() == files, "{line}");
+        assert!(agent.restored().iter().all(|request| request.dry_run));
+        let (code, text) = stderr(&[&agent.address], &format!("{command} {path} --allow-stale")).await;
+        assert!(code == 0 && text.starts_with("warning: the backup is stale"), "{text}");
     }
+}
+
+#[tokio::test]
+async fn yes_accepts_no_risk_of_a_restore() {
+    let agent = MockAgent::start("n1").await;
+    let response = v1::RestoreResponse { has_etcd_clients: true, voter_policy_differs: true, ..<_>::default() };
+    agent.set_restore_response(response);
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, backup_bytes("shop")).unwrap();
+    let (restore, flags) =
+        (format!("restore --yes {}", file.path().display()), ["--allow-etcd-rollback", "--allow-voter-change"]);
+    assert_contains_all(&failure(&[&agent.address], &restore).await.1, &flags);
+    for flag in flags {
+        assert_eq!(failure(&[&agent.address], &format!("{restore} {flag}")).await.0, 5);
+    }
+    assert!(agent.restored().iter().all(|request| request.dry_run));
+    stdout(&[&agent.address], &format!("{restore} {}", flags.join(" "))).await;
 }
 
 #[tokio::test]
@@ -155,16 +175,18 @@ async fn d3_verify_needs_no_agent_and_rejects_cut_file() {
 }
 
 #[tokio::test]
-async fn d3_backup_without_values_warns_before_confirmation() {
+async fn d3_backup_without_values_needs_a_flag() {
     let agent = MockAgent::start("n1").await;
     agent.set_restore_response(v1::RestoreResponse { values_kept: true, ..<_>::default() });
     let temp_file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&temp_file, encode_head(&head("shop"))).unwrap();
-    for command in ["backup --verify", "restore"] {
-        let output = run(&[&agent.address], &format!("{command} {}", temp_file.path().display())).await;
-        assert!(String::from_utf8_lossy(&output.stderr).contains("cannot prove that it is whole"), "{output:?}");
+    for command in ["backup --verify", "restore --yes"] {
+        let command = format!("{command} {}", temp_file.path().display());
+        let (code, line) = failure(&[&agent.address], &command).await;
+        assert!(code == 5 && line.contains("cannot prove that it is whole"), "{line}");
+        assert!(agent.restored().iter().all(|request| request.dry_run));
+        stdout(&[&agent.address], &format!("{command} --allow-incomplete")).await;
     }
-    assert!(agent.restored().iter().all(|request| request.dry_run));
 }
 
 #[tokio::test]

@@ -9,6 +9,7 @@ mod outcomes;
 mod roles;
 mod runner;
 mod services;
+mod values;
 
 #[path = "../../../tests/sdk/support/mod.rs"]
 mod support;

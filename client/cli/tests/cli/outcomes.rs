@@ -3,7 +3,7 @@
 use serde_json::Value;
 use tonic::{Code, Status};
 
-use crate::runner::{command, failure};
+use crate::runner::failure;
 use crate::support::{MockAgent, MockReply, refusal};
 
 fn refuse(code: Code, reason: &str) -> MockReply {
@@ -26,6 +26,14 @@ async fn c1_refused_retry_exits_with_3_and_unknown_outcome() {
 }
 
 #[tokio::test]
+async fn c1_unknown_outcome_gets_no_advice_to_read_first() {
+    let agent = MockAgent::start("n1").await;
+    agent.script_replies([MockReply::Refuse(Status::unavailable("cut")), refuse(Code::Aborted, "CONFLICT")]);
+    let (_, line) = failure(&[&agent.address], "value put a 1").await;
+    assert!(line.ends_with("repeat it only if a second time does no harm, or with a condition"), "{line}");
+}
+
+#[tokio::test]
 async fn c1_partial_import_reports_progress() {
     let agent = MockAgent::start("n1").await;
     let file = tempfile::NamedTempFile::new().unwrap();
@@ -34,13 +42,4 @@ async fn c1_partial_import_reports_progress() {
     agent.script_replies([MockReply::Normal, refuse(Code::PermissionDenied, "ACCESS_DENIED")]);
     let (_, line) = failure(&[&agent.address], &format!("value import {}", file.path().display())).await;
     assert!(line.contains("after 128 of 200 values") && !line.contains("nothing"), "{line}");
-}
-
-#[tokio::test]
-async fn job_learns_the_outcome_of_its_claim_after_an_outage() {
-    let agent = MockAgent::start("n1").await;
-    agent.script_replies((0..5).map(|_| MockReply::Refuse(Status::unavailable("cut"))).chain([MockReply::Normal]));
-    let mut once = command(&[&agent.address], "once job --every 1h --timeout 60s");
-    let output = once.args(["--", "echo", "ran"]).output().await.unwrap();
-    assert_eq!(output.stdout, b"ran\n", "{output:?}");
 }

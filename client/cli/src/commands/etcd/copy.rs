@@ -9,7 +9,7 @@ use quorate::v1::{EtcdKey, EtcdLease, ImportEtcdKeysRequest, ImportEtcdKeysRespo
 use quorate::{Attempt, Error, Reason, Safety};
 use quorate_proto::etcd::mvccpb::KeyValue;
 
-use super::source::Source;
+use super::source::{Census, Source};
 use super::spool::Spool;
 use crate::app::App;
 use crate::args::etcd::CopyArgs;
@@ -18,6 +18,7 @@ use crate::confirm::confirm;
 use crate::failure::Failure;
 use crate::formatting::{escape, plural};
 use crate::json::EtcdCopy;
+use crate::risk::{self, Risk};
 use crate::text::etcd::name;
 
 /// Maximum bytes of a key with its value.
@@ -64,25 +65,42 @@ pub async fn copy(mut app: App, args: CopyArgs) -> Result<(), Failure> {
     if args.replace && !args.dry_run {
         confirm("This deletes all keys, leases and locks that etcd's clients have in this cluster.", args.yes)?;
     }
-    let snapshot = read(&mut source, revision, args.prefix.is_empty(), &mut Progress::new(&app, "read", count)).await?;
+    let mut census = Census { revision, count, leased: BTreeMap::new() };
+    let snapshot =
+        read(&mut source, &mut census, args.prefix.is_empty(), &mut Progress::new(&app, "read", count)).await?;
     let mut summary = snapshot.summary;
+    summary.source_changed = source.has_changed(&census).await?;
+    let change = summary.source_changed.then(|| Risk {
+        kind: "changed",
+        text: format!("etcd has changes after revision {revision}, which a copy lacks: stop its clients first"),
+        flag: "--allow-changed-source",
+        // A dry run is meant for an etcd that is still in use.
+        is_accepted: args.allow_changed_source || args.dry_run,
+    });
+    risk::check(&app.out, "nothing was copied", change)?;
+    let mut has_late_change = false;
     if !args.dry_run {
         let last = store(&app, snapshot, args.replace).await?;
         summary.revision = last.header.map(|header| header.revision);
         if last.leases_end && summary.lease_count > 0 {
             app.out.warn("leases_end", LEASES_END_WARNING);
         }
-    }
-    // The copy is complete, also if etcd no longer answers.
-    summary.source_changed = source.has_changed(revision, count).await.unwrap_or(true);
-    if summary.source_changed {
-        let text =
-            format!("etcd may have changes after revision {revision}: stop its clients, and copy again with --replace");
-        app.out.warn("changed", &text);
+        // An etcd that no longer answers may have had changes, too.
+        has_late_change = !summary.source_changed && source.has_changed(&census).await.unwrap_or(true);
+        summary.source_changed |= has_late_change;
     }
     let (keys, leases) = (plural(summary.key_count, "key"), plural(summary.lease_count, "lease"));
     let result = if args.dry_run { "can be copied; nothing was changed" } else { "copied" };
-    app.report(&summary, &format!("{keys} and {leases} of revision {revision} {result}"))
+    let reported = app.report(&summary, &format!("{keys} and {leases} of revision {revision} {result}"));
+    if has_late_change {
+        let text =
+            format!("etcd may have changes after revision {revision}: stop its clients, and copy again with --replace");
+        if !args.allow_changed_source {
+            return Err(Failure::Incomplete(text));
+        }
+        app.out.warn("changed", &text);
+    }
+    reported
 }
 
 fn spool_failure(error: io::Error) -> Failure {
@@ -91,10 +109,11 @@ fn spool_failure(error: io::Error) -> Failure {
 
 async fn read(
     source: &mut Source,
-    revision: i64,
+    census: &mut Census,
     has_all_leases: bool,
     progress: &mut Progress,
 ) -> Result<Snapshot, Failure> {
+    let revision = census.revision;
     let ids = if has_all_leases { source.lease_ids().await? } else { Vec::new() };
     let mut leases = source.lease_seconds(ids).await?;
     let mut spools = [Spool::new().map_err(spool_failure)?, Spool::new().map_err(spool_failure)?];
@@ -104,6 +123,7 @@ async fn read(
         let ids: BTreeSet<i64> =
             page.kvs.iter().map(|key| key.lease).filter(|id| *id != 0 && !leases.contains_key(id)).collect();
         leases.extend(source.lease_seconds(ids).await?);
+        page.kvs.iter().filter(|key| key.lease != 0).for_each(|key| *census.leased.entry(key.lease).or_default() += 1);
         after = page.kvs.last().filter(|_| page.more).map(|last| last.key.clone());
         for key in page.kvs.into_iter().filter(|key| leases.get(&key.lease) != Some(&0)) {
             let (size, is_short) =

@@ -28,6 +28,14 @@ const CONCURRENT_LEASE_READS: usize = 16;
 const COMPACTED: &str = "required revision has been compacted";
 const MAX_PASSWORD_BYTES: u64 = 4096;
 
+/// The numbers of keys at one revision.
+pub struct Census {
+    pub revision: i64,
+    pub count: i64,
+    /// The number of keys of each lease.
+    pub leased: BTreeMap<i64, i64>,
+}
+
 /// A connection to etcd.
 pub struct Source {
     client: Client,
@@ -95,12 +103,24 @@ impl Source {
         Ok((count.header.unwrap_or_default().revision, count.count))
     }
 
-    /// Returns whether the keys differ from those of a revision, at which there were so many.
-    pub async fn has_changed(&self, revision: i64, count: i64) -> Result<bool, Failure> {
+    /// Returns whether a client has changed the keys since a census. Leases expire also when all clients are stopped.
+    pub async fn has_changed(&self, census: &Census) -> Result<bool, Failure> {
+        let (revision, count) = self.state().await?;
+        if revision == census.revision {
+            return Ok(false);
+        }
         let newer =
-            pb::RangeRequest { min_mod_revision: revision + 1, limit: 1, keys_only: true, ..self.range.clone() };
-        let (now, count_now) = self.state().await?;
-        Ok(now != revision && (count_now != count || !self.range(newer).await.map_err(Failure::Etcd)?.kvs.is_empty()))
+            pb::RangeRequest { min_mod_revision: census.revision + 1, limit: 1, keys_only: true, ..self.range.clone() };
+        if !self.range(newer).await.map_err(Failure::Etcd)?.kvs.is_empty() {
+            return Ok(true);
+        }
+        if count == census.count {
+            return Ok(false);
+        }
+        let leases = self.lease_seconds(census.leased.keys().copied()).await?;
+        let expired: i64 =
+            census.leased.iter().filter(|(id, _)| leases.get(id) == Some(&0)).map(|(_, keys)| keys).sum();
+        Ok(count < census.count - expired)
     }
 
     /// Reads the keys of a revision that follow a key, or the first ones.

@@ -17,7 +17,7 @@ const RETRY_WINDOW: Duration = Duration::from_secs(45);
 
 /// Applies a change and returns its revision; none if its condition does not hold.
 ///
-/// A change with an unknown outcome is repeated under its id. Otherwise a period could be claimed by a machine that runs nothing.
+/// A change with an unknown outcome is repeated under its id. Otherwise a job could count as started although nothing has run.
 pub async fn apply_change(
     client: &Client,
     request: v1::ChangeValuesRequest,

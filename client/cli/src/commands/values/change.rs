@@ -8,6 +8,7 @@ use quorate::{ValueRange, v1};
 
 use crate::app::App;
 use crate::args::values::{ConditionArgs, DeleteArgs, PutArgs, TxnArgs};
+use crate::confirm::confirm;
 use crate::edits::{self, changed_at};
 use crate::export::MAX_VALUE_BYTES;
 use crate::failure::Failure;
@@ -53,6 +54,10 @@ pub async fn delete(app: App, args: DeleteArgs) -> Result<(), Failure> {
         conditions.extend(args.if_revision.map(|revision| changed_at(&path, revision)));
         return change(app, conditions, vec![edits::delete(path)]).await;
     }
+    if args.all {
+        let which = if range == whole { "of the cluster" } else { "within these bounds, whatever their prefix is" };
+        confirm(&format!("This deletes all values {which}."), args.yes)?;
+    }
     let response = app.client.delete_values(&range, conditions).await?;
     report(app, &ChangedValues::new(response.header, response.revision, response.deleted))
 }
@@ -89,10 +94,10 @@ fn report(mut app: App, report: &ChangedValues) -> Result<(), Failure> {
 /// Returns the conditions on names.
 async fn held_conditions(
     app: &App,
-    ConditionArgs { fenced, mut held }: ConditionArgs,
+    ConditionArgs { fenced, allow_unchecked_grants, mut held }: ConditionArgs,
 ) -> Result<Vec<v1::ValueCondition>, Failure> {
     if fenced {
-        held.extend(fences::conditions(&app.client).await?);
+        held.extend(fences::conditions(app, allow_unchecked_grants).await?);
     }
     Ok(held)
 }

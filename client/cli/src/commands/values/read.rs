@@ -1,19 +1,20 @@
 //! `quorate value get`, `list`, `count` and `watch`.
 
 use futures_util::StreamExt;
+use quorate::ValueWatchOptions;
 use quorate::v1::{self, watch_values_response::Message};
-use quorate::{ReadOptions, ValueWatchOptions};
 
 use crate::app::App;
-use crate::args::values::{SelectionArgs, WatchArgs};
+use crate::args::values::{ReadArgs, SelectionArgs, WatchArgs};
 use crate::failure::Failure;
 use crate::formatting::{enum_name, escape};
 use crate::json::{self, ValueChange};
 use crate::text::values as text;
 use crate::watch::with_warnings;
 
-pub async fn get(mut app: App, path: &str, options: ReadOptions) -> Result<(), Failure> {
-    let value = app.client.value_with(path, options).await?.value;
+pub async fn get(mut app: App, path: &str, read: &ReadArgs) -> Result<(), Failure> {
+    let response = app.client.value_with(path, read.options()).await;
+    let value = response.map_err(|error| Failure::of_read(error, read.local))?.value;
     let value = value.ok_or_else(|| Failure::NotFound(format!("there is no value '{}'", escape(path))))?;
     if app.out.is_json() {
         app.out.json(&json::Value::from(&value))?;
@@ -23,7 +24,8 @@ pub async fn get(mut app: App, path: &str, options: ReadOptions) -> Result<(), F
 }
 
 pub async fn list(mut app: App, args: &SelectionArgs, paths_only: bool) -> Result<(), Failure> {
-    let response = app.client.values_in(&args.range(), args.read.options().paths_only(paths_only)).await?;
+    let response = app.client.values_in(&args.range(), args.read.options().paths_only(paths_only)).await;
+    let response = response.map_err(|error| Failure::of_read(error, args.read.local))?;
     app.note_filtered(response.header.as_ref());
     if paths_only {
         return Ok(app.out.show(&json::ValuePaths::from(&response), |_| text::paths(&response.values))?);
@@ -32,7 +34,9 @@ pub async fn list(mut app: App, args: &SelectionArgs, paths_only: bool) -> Resul
 }
 
 pub async fn count(mut app: App, args: &SelectionArgs) -> Result<(), Failure> {
-    let v1::CountValuesResponse { header, count } = app.client.count_values(&args.range(), args.read.options()).await?;
+    let response = app.client.count_values(&args.range(), args.read.options()).await;
+    let v1::CountValuesResponse { header, count } =
+        response.map_err(|error| Failure::of_read(error, args.read.local))?;
     app.note_filtered(header.as_ref());
     app.report(&json::ValueCount { header: header.as_ref().map(Into::into), count }, &count.to_string())
 }

@@ -11,12 +11,13 @@ use quorate::{Client, retry_at_limit, v1};
 use tokio::io::AsyncWriteExt;
 
 use crate::app::App;
-use crate::args::values::{ExportArgs, ImportArgs, SelectionArgs};
+use crate::args::values::{ExportArgs, ImportArgs};
 use crate::commands::once;
 use crate::export::{MAX_VALUE_BYTES, Reader, Record, copy_as_utf8};
 use crate::failure::Failure;
 use crate::formatting::plural;
 use crate::json::TransferSummary;
+use crate::risk::{self, Risk};
 use crate::{edits, files};
 
 /// Time for which a transaction retries at a limit.
@@ -26,24 +27,29 @@ const MAX_EDITS: usize = 128;
 
 pub async fn export(mut app: App, args: ExportArgs) -> Result<(), Failure> {
     if files::is_stdio(&args.file) {
-        return write(&app, &args.selection, &files::private_stdout()?).await.map(drop);
+        return write(&app, &args, &files::private_stdout()?).await.map(drop);
     }
-    let summary = files::create(&args.file, args.force, async |file| write(&app, &args.selection, file).await).await?;
+    let summary = files::create(&args.file, args.force, async |file| write(&app, &args, file).await).await?;
     let (values, revision) = (plural(summary.value_count, "value"), summary.revision.unwrap_or_default());
     app.report(&summary, &format!("{values} of revision {revision} written to {}", args.file.display()))
 }
 
-async fn write(app: &App, args: &SelectionArgs, file: &File) -> Result<TransferSummary, Failure> {
+async fn write(app: &App, args: &ExportArgs, file: &File) -> Result<TransferSummary, Failure> {
     // A slow pipe must not keep the connection from answering the agent's pings.
     let mut file = tokio::fs::File::from_std(file.try_clone()?);
-    let (range, mut out, mut summary) = (args.range(), Vec::new(), TransferSummary::default());
-    let mut pages = pin!(app.client.value_pages(&range, args.read.options()));
-    while let Some(page) = pages.try_next().await? {
+    let (range, mut out, mut summary) = (args.selection.range(), Vec::new(), TransferSummary::default());
+    let read = &args.selection.read;
+    let mut pages = pin!(app.client.value_pages(&range, read.options()));
+    while let Some(page) = pages.try_next().await.map_err(|error| Failure::of_read(error, read.local))? {
         if summary.revision.is_none() {
             let header = page.header.unwrap_or_default();
-            if header.filtered {
-                app.out.warn("filtered", "the access rules hide some paths from you, and the export lacks them");
-            }
+            let hidden = header.filtered.then(|| Risk {
+                kind: "filtered",
+                text: "the access rules hide some paths with this prefix from you, and an export lacks them".to_owned(),
+                flag: "--allow-incomplete",
+                is_accepted: args.allow_incomplete,
+            });
+            risk::check(&app.out, "nothing was exported", hidden)?;
             summary.revision = Some(header.revision);
             Record::header(header.revision).write(&mut out)?;
         }
@@ -62,12 +68,19 @@ pub async fn import(mut app: App, args: ImportArgs) -> Result<(), Failure> {
     let file = temporary_copy(&args.file).map_err(|cause| files::unusable(&args.file, cause))?;
     let ImportCounts { total, leased, jobs } =
         count_values(&file).map_err(|cause| files::unusable(&args.file, cause))?;
-    if leased > 0 {
-        app.out.warn("leases", &format!("leases are not imported: {} will no longer expire", plural(leased, "value")));
-    }
-    if jobs > 0 {
-        app.out.warn("once", &format!("{} under once/ will count as done in the current period", plural(jobs, "job")));
-    }
+    let leases = (leased > 0).then(|| Risk {
+        kind: "leases",
+        text: format!("leases are not imported, so {} will no longer expire", plural(leased, "value")),
+        flag: "--drop-leases",
+        is_accepted: args.drop_leases,
+    });
+    let jobs = (jobs > 0).then(|| Risk {
+        kind: "once",
+        text: format!("{} of `once` will count as done in the current period", plural(jobs, "job")),
+        flag: "--mark-jobs-done",
+        is_accepted: args.mark_jobs_done,
+    });
+    risk::check(&app.out, "nothing was imported", leases.into_iter().chain(jobs))?;
     let values = plural(total, "value");
     if args.dry_run {
         let report = TransferSummary { value_count: total, revision: None };
@@ -98,8 +111,7 @@ fn reader(mut file: &File) -> Result<Reader<&File>, String> {
 fn next_value(reader: &mut Reader<&File>) -> Result<Option<v1::Value>, String> {
     loop {
         match reader.next()? {
-            Some(value) if value.path.starts_with(once::RECORD_PREFIX) && value.path.ends_with(once::MARKER_SUFFIX) => {
-            }
+            Some(value) if once::is_record(&value.path) && value.path.ends_with(once::MARKER_SUFFIX) => {}
             value => return Ok(value),
         }
     }
@@ -119,7 +131,7 @@ fn count_values(file: &File) -> Result<ImportCounts, String> {
     while let Some(value) = next_value(&mut reader)? {
         counts.total += 1;
         counts.leased += usize::from(value.lease_id != 0);
-        counts.jobs += usize::from(value.path.starts_with(once::RECORD_PREFIX));
+        counts.jobs += usize::from(once::is_record(&value.path));
     }
     Ok(counts)
 }

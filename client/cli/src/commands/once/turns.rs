@@ -1,8 +1,10 @@
-//! `quorate once --retry`: the machines take turns until one of them succeeds.
+//! The machines of a job take turns under a lock, so that no run starts beside another.
 //!
 //! The first machine of a period writes the *claim*, `once/NAME`, together with the *marker*, `once/NAME/.pending`. All machines that
 //! see the marker queue for the lock of the same path. The holder runs the job if the marker is still that of its period, and
 //! deletes the marker after a success. A failure needs no write, so the death of a machine is handled like any other.
+//!
+//! Without `--retry`, the holder adds its name to the marker before it starts the command, and starts none if a name is there.
 
 use std::ops::RangeInclusive;
 use std::pin::pin;
@@ -11,8 +13,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use quorate::{Cause, Client, Error, Reason, new_period, retry_at_limit, v1};
 use tokio::time::{Instant, timeout};
 
+use super::MARKER_SUFFIX;
 use super::record::{LIMIT_TIMEOUT, RETRY_INTERVAL, apply_change};
-use super::{JOB_NAME_VARIABLE, MARKER_SUFFIX};
 use crate::args::values::OnceArgs;
 use crate::commands::held_session::{HeldSession, with_session};
 use crate::commands::retry::retry_while;
@@ -22,8 +24,12 @@ use crate::formatting::{escape, system_time};
 use crate::signals::Signals;
 use crate::{fences, guard};
 
+/// Environment variable that passes the job's name to the command.
+const JOB_NAME_VARIABLE: &str = "QUORATE_ONCE";
 /// Prefix of a marker's content. The claim of a job named `NAME/.pending` has the same path, but lacks this prefix.
 const MARKER_PREFIX: &str = "due since ";
+/// Separates the period in a marker's content from the machine that has started the job.
+const STARTED_BY: &str = "; started by ";
 /// Time for which a machine still tries to record its success after a signal.
 const RECORD_GRACE: Duration = Duration::from_secs(2);
 /// Time for which a waiting machine tries to get a new session.
@@ -43,7 +49,21 @@ struct Candidate<'a> {
 /// The values of a period in which the job has not succeeded yet.
 struct PendingPeriod {
     claim: v1::Value,
-    marker: v1::Value,
+    marker_revision: u64,
+    /// The first part of the marker's content, which distinguishes the markers of two periods.
+    id: String,
+    /// The machine that has started the job without `--retry`.
+    starter: Option<String>,
+}
+
+/// What the holder of the lock has to do.
+enum Turn {
+    /// Run the job. The marker has this revision.
+    Run(u64),
+    /// Nothing: the marker of the period is gone.
+    Over,
+    /// Report the failed run of this machine.
+    Failed(String),
 }
 
 /// Returns whether this machine ran the job.
@@ -59,7 +79,7 @@ pub async fn run(client: &Client, args: &OnceArgs, claim_path: &str, owner: &str
     if marker?.is_some_and(|marker| !marker.value.starts_with(MARKER_PREFIX.as_bytes())) {
         let path = escape(&candidate.marker_path);
         return Err(Failure::Usage(format!(
-            "--retry needs the value '{path}', which another job uses: rename one of them"
+            "this job needs the value '{path}', which another job uses: rename one of them"
         )));
     }
     // Session options that the agent may refuse must also fail before the claim.
@@ -69,9 +89,9 @@ pub async fn run(client: &Client, args: &OnceArgs, claim_path: &str, owner: &str
             probe => probe?,
         }
     }
-    // The content distinguishes the markers of two periods.
-    let marker_value = format!("{MARKER_PREFIX}{}", humantime::format_rfc3339_nanos(SystemTime::now()));
-    candidate.claim(new_period(claim_path, args.every), marker_value.as_bytes()).await?;
+    let id = format!("{MARKER_PREFIX}{}", humantime::format_rfc3339_nanos(SystemTime::now()));
+    let edits = vec![put(claim_path, owner), put(&candidate.marker_path, id)];
+    apply_change(client, new_period(claim_path, args.every), edits).await?;
     let Some(period) = retry_during_outage(async || candidate.pending_period().await).await? else { return Ok(false) };
     // A machine that loses its session in the queue joins the queue again. Once the command has started, no failure is
     // a `Failure::Call`.
@@ -131,23 +151,19 @@ impl Candidate<'_> {
         let acquire = async {
             let grant = retry_at_limit(LIMIT_TIMEOUT, || session.acquire(lock.clone())).await?;
             let can_retry = |error: &Error| is_no_response(error) && session.is_live();
-            Ok((grant, retry_while(RETRY_INTERVAL, can_retry, async || self.begin(&period.marker.value).await).await?))
+            Ok((grant, retry_while(RETRY_INTERVAL, can_retry, async || self.begin(&period.id).await).await?))
         };
         let wait_reason = async { Some("another machine runs it".to_owned()) };
-        let (grant, Some(revision)) = held.wait_for(&subject, wait_reason, acquire).await? else {
-            return match self.read(self.claim_path).await? {
-                // A claim that was deleted and made again may belong to a run that has not succeeded.
-                Some(claim)
-                    if claim.modified_revision >= period.claim.modified_revision
-                        && (claim.created_revision == period.claim.created_revision
-                            || self.pending_period().await?.is_none()) =>
-                {
-                    Ok(false)
-                }
-                _ => Err(Failure::Lost(format!(
-                    "the outcome of {subject} is unknown: its record was deleted or restored"
-                ))),
-            };
+        let (grant, turn) = held.wait_for(&subject, wait_reason, acquire).await?;
+        let revision = match turn {
+            Turn::Run(revision) => revision,
+            Turn::Over => return self.check_outcome(&subject, period).await.map(|()| false),
+            Turn::Failed(starter) => {
+                return Err(Failure::JobFailed(format!(
+                    "{subject} was started in this period by {}, and has reported no success; if it is safe to repeat, add --retry",
+                    escape(&starter)
+                )));
+            }
         };
         let fence =
             fences::held_variable_with(self.client, &self.marker_path, grant.token.as_ref(), grant.header.as_ref())
@@ -165,7 +181,7 @@ impl Candidate<'_> {
         }
         // Deleting the marker needs no session. This machine must try for longer than the others wait.
         let deadline = Instant::now() + session.ttl() + 2 * MAX_OUTAGE;
-        let finish = async || self.finish(revision, &period.marker.value).await;
+        let finish = async || self.finish(revision, &period.id).await;
         let wait_reason = async { Some("its success is not recorded yet".to_owned()) };
         let can_retry = |error: &Error| Instant::now() < deadline || is_no_response(error) && session.is_live();
         let mut deletion = pin!(retry_while(RETRY_INTERVAL, can_retry, finish));
@@ -175,30 +191,61 @@ impl Candidate<'_> {
                 _ => Err(Failure::JobNotRecorded { job: subject, signal }),
             },
             Err(Failure::Call(error)) => Err(Failure::Partial {
-                done: format!("{subject} succeeded, but another machine may repeat it").into(),
+                done: format!("{subject} succeeded, but other machines take it for failed").into(),
                 error,
             }),
             result => result.map(|()| true),
         }
     }
 
-    /// Returns the revision of the marker if the job is still due. A later period is left to the machines that started
-    /// in that period.
-    async fn begin(&self, marker_value: &[u8]) -> Result<Option<u64>, Error> {
-        let pending = self.pending_period().await?.filter(|pending| pending.marker.value == marker_value);
-        let Some(PendingPeriod { claim, marker }) = pending else { return Ok(None) };
-        let claimed_at = claim.modified_time.as_ref().and_then(system_time).unwrap_or(UNIX_EPOCH);
-        if claim.value != self.owner.as_bytes() && can_rewrite_claim(claimed_at, SystemTime::now(), self.args.every) {
-            // The claim tells operators which machine ran the job.
-            return self.claim(self.if_marker_at(marker.modified_revision), marker_value).await;
+    /// Fails unless the marker of a period has gone through a success, or through the claim of a later period.
+    async fn check_outcome(&self, subject: &str, period: &PendingPeriod) -> Result<(), Failure> {
+        match self.read(self.claim_path).await? {
+            // A claim that was deleted and made again may belong to a run that has not succeeded.
+            Some(claim)
+                if claim.modified_revision >= period.claim.modified_revision
+                    && (claim.created_revision == period.claim.created_revision
+                        || self.pending_period().await?.is_none()) =>
+            {
+                Ok(())
+            }
+            _ => Err(Failure::Lost(format!("the outcome of {subject} is unknown: its record was deleted or restored"))),
         }
-        Ok(Some(marker.modified_revision))
+    }
+
+    /// Decides whether this machine runs the job, and records that. A later period is left to the machines that started
+    /// in that period.
+    async fn begin(&self, id: &str) -> Result<Turn, Error> {
+        loop {
+            let Some(pending) = self.pending_period().await?.filter(|pending| pending.id == id) else {
+                return Ok(Turn::Over);
+            };
+            let content = match (pending.starter, self.args.retry) {
+                (Some(starter), false) => return Ok(Turn::Failed(starter)),
+                (None, true) => id.to_owned(),
+                _ => format!("{id}{STARTED_BY}{}", self.owner),
+            };
+            let claimed_at = pending.claim.modified_time.as_ref().and_then(system_time).unwrap_or(UNIX_EPOCH);
+            // The claim tells operators which machine ran the job.
+            let rewrites_claim = pending.claim.value != self.owner.as_bytes()
+                && can_rewrite_claim(claimed_at, SystemTime::now(), self.args.every);
+            if content == id && !rewrites_claim {
+                return Ok(Turn::Run(pending.marker_revision));
+            }
+            let mut edits = vec![put(&self.marker_path, content)];
+            edits.extend(rewrites_claim.then(|| put(self.claim_path, self.owner)));
+            if let Some(revision) = apply_change(self.client, self.if_marker_at(pending.marker_revision), edits).await?
+            {
+                return Ok(Turn::Run(revision));
+            }
+        }
     }
 
     /// Deletes the marker of this period. A takeover or a restore may have changed its revision.
-    async fn finish(&self, mut revision: u64, marker_value: &[u8]) -> Result<(), Error> {
+    async fn finish(&self, mut revision: u64, id: &str) -> Result<(), Error> {
+        let is_own = |marker: &v1::Value| marker.value.starts_with(id.as_bytes());
         while apply_change(self.client, self.if_marker_at(revision), vec![delete(&self.marker_path)]).await?.is_none()
-            && let Some(marker) = self.read(&self.marker_path).await?.filter(|marker| marker.value == marker_value)
+            && let Some(marker) = self.read(&self.marker_path).await?.filter(is_own)
         {
             revision = marker.modified_revision;
         }
@@ -213,21 +260,23 @@ impl Candidate<'_> {
         let claim = self.read(self.claim_path).await?;
         let marker =
             self.read(&self.marker_path).await?.filter(|marker| marker.value.starts_with(MARKER_PREFIX.as_bytes()));
-        let pending = claim.zip(marker).map(|(claim, marker)| PendingPeriod { claim, marker });
-        // A machine without --retry writes only the claim, and may leave the marker of an earlier period.
+        // A claim without a marker of its own, as from an import, may leave the marker of an earlier period.
         // A restore may give the claim or the marker a new revision, but keeps their times.
-        Ok(pending.filter(|PendingPeriod { claim, marker }| {
-            marker.modified_revision >= claim.modified_revision || marker.modified_time == claim.modified_time
+        let time = |value: &v1::Value| value.modified_time.as_ref().and_then(system_time);
+        let pending = claim.zip(marker).filter(|(claim, marker)| {
+            marker.modified_revision >= claim.modified_revision || time(marker) >= time(claim)
+        });
+        Ok(pending.map(|(claim, marker)| {
+            let content = String::from_utf8_lossy(&marker.value);
+            let (id, starter) = content
+                .split_once(STARTED_BY)
+                .map_or((&*content, None), |(id, starter)| (id, Some(starter.to_owned())));
+            PendingPeriod { claim, marker_revision: marker.modified_revision, id: id.to_owned(), starter }
         }))
     }
 
     fn if_marker_at(&self, revision: u64) -> v1::ChangeValuesRequest {
         v1::ChangeValuesRequest { conditions: vec![changed_at(&self.marker_path, revision)], ..<_>::default() }
-    }
-
-    async fn claim(&self, request: v1::ChangeValuesRequest, marker_value: &[u8]) -> Result<Option<u64>, Error> {
-        apply_change(self.client, request, vec![put(self.claim_path, self.owner), put(&self.marker_path, marker_value)])
-            .await
     }
 }
 
