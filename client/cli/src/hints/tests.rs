@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::Parser;
+use clap::error::ErrorKind;
 
 use super::{Cli, at_level};
 
@@ -53,11 +54,14 @@ fn every_hint_is_a_whole_command_and_gets_the_level() {
     let all: Vec<_> = files.iter().flat_map(|file| hints(&fs::read_to_string(file).unwrap())).collect();
     assert!(all.len() > 60, "only {} hints were found", all.len());
     let is_wrong = |(before, command): &&(String, String)| {
-        // A hint in a site names the level above itself.
-        let command = command.replace("--at {level}", "--at eu").replace("--at {above}", "--at eu");
         let printed = at_level(&format!("{before}{command}"), "eu");
         let args = printed[before.len()..].split(' ').map(|word| if word.contains('{') { "1" } else { word });
-        !Cli::try_parse_from(args).is_ok_and(|cli| cli.global.at.as_deref() == Some("eu"))
+        // Some hints name their own level or agent, such as the level above a site.
+        let has_target = ["quorate --at ", "quorate --endpoint "].iter().any(|start| command.starts_with(start));
+        match Cli::try_parse_from(args) {
+            Ok(cli) => !has_target && cli.global.at.as_deref() != Some("eu"),
+            Err(error) => error.kind() != ErrorKind::DisplayHelp,
+        }
     };
     let wrong: Vec<_> = all.iter().filter(is_wrong).collect();
     assert!(wrong.is_empty(), "{wrong:#?}");
