@@ -3,27 +3,30 @@
 mod colocation;
 mod conflicts;
 mod constraints;
+mod defaults;
 mod fencing;
 mod location;
 mod nodes;
 mod operations;
 mod order;
 mod pairs;
+mod placement;
 mod primitive;
 mod properties;
 mod resources;
+mod risks;
 mod values;
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
-use self::pairs::Pairs;
+use self::constraints::Link;
 use self::properties::Properties;
 use crate::model::Cluster;
 use crate::names::Names;
 use crate::report::printable;
-use crate::tree::Element;
-use crate::{Error, ErrorKind};
+use crate::tree::{Element, Reason};
+use crate::{Error, ErrorKind, Outcome};
 
 /// Maximum number of steps for references, rules and constraints, whose cost does not follow the size of the file.
 const MAX_STEPS: usize = 100_000_000;
@@ -50,14 +53,22 @@ struct Converter<'a> {
     /// The ids of resources that each tag or template stands for.
     aliases: BTreeMap<&'a str, Vec<&'a str>>,
     names: Names,
-    /// The names of the services, by the ids of their primitives.
-    service_names: BTreeMap<&'a str, String>,
+    /// The primitive of each service.
+    primitives: Vec<&'a Element>,
+    /// The names of the promotable services, by the ids of their primitives.
+    role_names: BTreeMap<&'a str, String>,
     /// The node attributes that have become labels, each with its name and the index of its node.
     labels: Vec<(&'a Element, &'a str, usize)>,
     /// The properties that name the last primary of a resource, each with its name.
     primary_records: Vec<(&'a Element, &'a str)>,
     properties: Properties,
-    operation_defaults: Pairs<'a>,
+    configuration: &'a Element,
+    /// The optional orders. They give way to colocations.
+    advice: Vec<Link<'a>>,
+    /// The mandatory orders that hold in one direction only.
+    one_way_orders: Vec<Link<'a>>,
+    /// Each `with`, and the colocation that has led to it.
+    joints: Vec<Link<'a>>,
     steps: Cell<usize>,
 }
 
@@ -76,11 +87,15 @@ pub fn convert(root: &Element, cluster: &mut Cluster) -> Result<(), Error> {
         resources: BTreeMap::new(),
         aliases: BTreeMap::new(),
         names,
-        service_names: BTreeMap::new(),
+        primitives: Vec::new(),
+        role_names: BTreeMap::new(),
         labels: Vec::new(),
         primary_records: Vec::new(),
         properties: Properties::default(),
-        operation_defaults: Pairs::default(),
+        configuration,
+        advice: Vec::new(),
+        one_way_orders: Vec::new(),
+        joints: Vec::new(),
         steps: Cell::new(0),
     };
     converter.read_properties(configuration);
@@ -90,8 +105,9 @@ pub fn convert(root: &Element, cluster: &mut Cluster) -> Result<(), Error> {
     converter.mark_primary_records();
     converter.read_levels(configuration);
     converter.read_constraints(configuration);
-    converter.order_rivals();
     converter.refuse_conflicts();
+    converter.refuse_risks();
+    converter.mark_defaults();
     for alert in configuration.section("alerts") {
         alert.refuse("there are no alert agents: use `quorate events --follow` or the metrics");
     }
@@ -135,7 +151,11 @@ fn is_listed(words: &str, name: &str) -> bool {
 
 /// Returns the reason for commenting out what depends on a refused element.
 fn refused(element: &Element) -> String {
-    format!("the {} in line {} is refused, or a part of it", printable(&element.tag), element.line)
+    let place = format!("the {} in line {} is refused", printable(&element.tag), element.line);
+    match element.get() {
+        Some((Outcome::Refused, reason)) => format!("{place}: {reason}"),
+        _ => format!("{place}, or a part of it"),
+    }
 }
 
 impl<'a> Converter<'a> {
@@ -154,6 +174,13 @@ impl<'a> Converter<'a> {
             None => element.refuse("id-ref names no such element"),
         }
         target.copied()
+    }
+
+    /// Refuses the primitive of a service, which is then commented out.
+    fn refuse_service(&mut self, index: usize, reason: impl Into<Reason>) {
+        let reason = reason.into();
+        self.cluster.services[index].deactivate(reason.clone());
+        self.primitives[index].refuse(reason);
     }
 
     /// Comments out each service that refers to one that is commented out.

@@ -1,18 +1,18 @@
 //! Converts `corosync.conf`: members, links and quorum.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
-use std::time::Duration;
+use std::net::{IpAddr, Ipv4Addr};
 
 use crate::model::{Cluster, MAX_NODES, Node};
 use crate::names::{Names, normalize};
+use crate::token::{self, Token};
 use crate::tree::{Attribute, Element, Mark};
 
 const OWN_PROTOCOL: &str = "not needed: Quorate has its own protocol and ports";
 const WITNESS: &str = "add a third agent with quorum.vote = \"witness\"";
 /// Keys of `totem` and `interface` that tune Corosync's protocol.
-const TUNING: &str = "version config_version transport netmtu token_retransmit token_coefficient token_warning hold \
-    token_retransmits_before_loss_const join send_join consensus merge downcheck fail_recv_const seqno_unchanged_const \
+const TUNING: &str = "version config_version transport netmtu token_retransmit token_warning hold \
+    token_retransmits_before_loss_const join send_join merge downcheck fail_recv_const seqno_unchanged_const \
     heartbeat_failures_allowed max_network_delay window_size max_messages miss_count_const rrp_mode link_mode threads \
     vsftype clear_node_high_bit cluster_uuid block_unlisted_ips cancel_token_hold_on_retransmit crypto_model keyfile key \
     bindnetaddr mcastaddr mcastport broadcast ttl ip_dscp";
@@ -83,17 +83,6 @@ fn totem(section: &Element, cluster: &mut Cluster) {
     for key in keys(section) {
         match (key.name.as_str(), key.value.as_str()) {
             ("cluster_name", name) => mark_name(key, "cluster", name, cluster.name.insert(normalize(name))),
-            ("token", value) => match value.parse::<u64>() {
-                Ok(millis) => {
-                    let allowed = millis.clamp(300, 60_000);
-                    cluster.detect_timeout = Some(Duration::from_millis(allowed));
-                    key.take("timing.detect_timeout");
-                    if allowed != millis {
-                        key.change("timing.detect_timeout, limited to between 300 ms and 60 s");
-                    }
-                }
-                Err(_) => key.refuse("this is no number of milliseconds"),
-            },
             ("secauth" | "crypto_cipher" | "crypto_hash", _) => {
                 key.change("nodes always speak TLS, and admit each other by the file `secret`");
             }
@@ -104,6 +93,12 @@ fn totem(section: &Element, cluster: &mut Cluster) {
             (name, _) if is_tuning(name) => key.change(OWN_PROTOCOL),
             _ => {}
         }
+    }
+    // A file may have several such sections.
+    if token::KEYS.iter().any(|key| section.attribute(key).is_some()) || cluster.silence.is_none() {
+        let token = Token::new(Some(section), cluster.nodes.len());
+        token.mark(section);
+        cluster.silence = Some(token.silence());
     }
     section.all("interface").for_each(|link| interface(link, cluster));
 }
@@ -131,7 +126,12 @@ fn quorum(section: &Element, cluster: &Cluster) {
     let voters = cluster.nodes.iter().filter(|node| !node.never_votes).count();
     for key in keys(section) {
         match (key.name.as_str(), key.value.as_str()) {
-            ("provider", "corosync_votequorum") => key.take("a majority of the voters has quorum"),
+            ("provider", "corosync_votequorum") if matches!(voters, 0 | 1 | 3 | 5) => {
+                key.take("a majority of the voters has quorum");
+            }
+            ("provider", "corosync_votequorum") => {
+                key.change("a majority of the voters has quorum, and up to five nodes vote: see `quorate voters`");
+            }
             ("expected_votes", votes) if votes.parse() == Ok(voters) => key.take("quorum.bootstrap_expect"),
             ("expected_votes", _) => key.refuse("it differs from the number of voting nodes in nodelist"),
             ("two_node" | "auto_tie_breaker" | "wait_for_all" | "last_man_standing" | "allow_downscale", "0") => {
@@ -179,8 +179,18 @@ fn nodes(root: &Element, cluster: &mut Cluster) {
         } else {
             mark_name(section, "node", original, &node.name);
         }
+        if matches!(node.id.as_str(), "" | "0") {
+            node.id = derived_id(root, &node).unwrap_or_default();
+        }
         cluster.nodes.push(node);
     }
+}
+
+/// Returns the id that Corosync gives a node without one: its first IPv4 address as a number.
+fn derived_id(root: &Element, node: &Node) -> Option<String> {
+    let id = node.addresses.get(&0)?.parse::<Ipv4Addr>().ok()?.to_bits();
+    let is_signed = root.all("totem").any(|totem| totem.peek("clear_node_high_bit") == Some("yes"));
+    Some((if is_signed { id & (u32::MAX >> 1) } else { id }).to_string())
 }
 
 fn node_key<'a>(key: &'a Attribute, node: &mut Node, hosts: &mut BTreeSet<&'a str>) {

@@ -6,7 +6,7 @@
 //! | module | task |
 //! |---|---|
 //! | `text`, `xml`, `sections` | bytes to text, and text to a `tree` |
-//! | `corosync`, `cib` | the converters, which fill the `model` |
+//! | `corosync`, `cib`, `token` | the converters, which fill the `model` |
 //! | `write`, `report` | the files |
 
 mod cib;
@@ -16,6 +16,7 @@ mod model;
 mod names;
 mod report;
 mod sections;
+mod token;
 mod tree;
 mod write;
 mod xml;

@@ -1,6 +1,6 @@
 //! The cluster that the converters build, in Quorate's terms. Nodes and services refer to each other by index.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Maximum number of nodes, which is the default of `limits.max_nodes`.
@@ -13,7 +13,8 @@ pub const MAX_LIST_LEN: usize = 64;
 #[derive(Default)]
 pub struct Cluster {
     pub name: Option<String>,
-    pub detect_timeout: Option<Duration>,
+    /// The time for which the cluster bears a silent node, if `corosync.conf` has told it.
+    pub silence: Option<Duration>,
     pub prefers_ipv6: bool,
     pub logs_debug: bool,
     /// Number of services with a promoted role.
@@ -64,6 +65,18 @@ pub enum Count {
     EveryMember,
 }
 
+/// What a failover waits for.
+#[derive(Default, Clone, Copy, PartialEq, Eq)]
+pub enum Fencing {
+    /// A proof that the service has ended.
+    #[default]
+    Required,
+    /// Only time.
+    None,
+    /// No instance fails over.
+    Needless,
+}
+
 /// A service, or its promoted role.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Target {
@@ -80,6 +93,8 @@ impl Target {
 #[derive(Default)]
 pub struct Service {
     pub name: String,
+    /// The id in Pacemaker, if the resource agent must see it in place of the name.
+    pub resource_name: Option<String>,
     pub description: String,
     pub kind: Kind,
     pub parameters: Parameters,
@@ -87,18 +102,20 @@ pub struct Service {
     pub count: Count,
     /// The number of promoted instances, if the service has a role.
     pub promoted: Option<usize>,
+    /// Whether the resource has an operation `promote`, even without a role.
+    pub can_be_promoted: bool,
     /// Time limits, by the names of actions.
     pub timeouts: BTreeMap<&'static str, Duration>,
     pub interval: Option<Duration>,
     pub tries: Option<i64>,
     pub window: Option<Duration>,
-    pub requires_fencing: bool,
+    pub fencing: Fencing,
     pub blocks_on_stop_failure: bool,
     pub requires: Vec<Target>,
     pub after: Vec<Target>,
     pub with: Option<Target>,
     pub apart: Vec<Target>,
-    /// Services without which Pacemaker would not run this one, beyond those above.
+    /// The services with which Pacemaker colocates this one. `with` may link them in another way.
     pub partners: Vec<usize>,
     pub stickiness: Option<i64>,
     /// Pacemaker's location scores, by node.
@@ -106,9 +123,9 @@ pub struct Service {
     pub promotion_scores: BTreeMap<usize, i64>,
     pub preferred: Vec<usize>,
     pub only_preferred: bool,
-    /// Whether the list of allowed nodes is too long.
-    pub has_too_many_nodes: bool,
     pub failback: bool,
+    /// The words of `accept_risks` without which `apply` refuses the service.
+    pub risks: BTreeSet<&'static str>,
     /// The reason why the service is commented out.
     pub inactive: Option<String>,
 }
@@ -139,7 +156,7 @@ pub struct Device {
     pub name: String,
     pub agent: String,
     pub parameters: Parameters,
-    /// The nodes that the device fences, each with its plug.
+    /// The nodes that the device fences, each with its plug. Fence agents split a plug at commas.
     pub nodes: BTreeMap<usize, Option<String>>,
     pub timeout: Option<Duration>,
     pub stays_off: bool,

@@ -40,7 +40,7 @@ pub struct Entry {
     pub file: String,
     /// Line of the part, from 1.
     pub line: usize,
-    /// The part, such as `primitive[vip]`, `primitive[vip]@type` or `nvpair[vip-ip] ip`.
+    /// The part, such as `primitive[vip]`, `primitive[vip]@type`, `nvpair[vip-ip] ip` or `totem default token`.
     pub part: String,
     /// The outcome.
     pub outcome: Outcome,
@@ -127,6 +127,10 @@ impl Report {
                 mark => (mark.unwrap_or_else(|| unknown.clone()), false),
             };
             push(attribute.line, format!("{label}@{}", printable(&attribute.name)), mark, is_inherited);
+        }
+        for (name, mark) in element.defaults.borrow().iter().filter(|_| !is_refused) {
+            let mark = mark.get().unwrap_or_else(|| unknown.clone());
+            push(element.line, format!("{label} default {name}"), mark, false);
         }
         element.children.iter().for_each(|child| self.add_element(file, child, is_refused));
     }

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::cell::RefCell;
 use std::ops::Deref;
+use std::rc::Rc;
 
 use crate::Outcome;
 
@@ -71,6 +72,8 @@ pub struct Element {
     pub attributes: Vec<Attribute>,
     pub children: Vec<Element>,
     pub mark: Mark,
+    /// The settings that apply although the input does not write them.
+    pub defaults: RefCell<Vec<(&'static str, Rc<Mark>)>>,
 }
 
 impl Deref for Attribute {
@@ -114,6 +117,13 @@ impl Element {
     /// Returns the children of all sections with this tag, and marks the sections.
     pub fn section<'a>(&'a self, tag: &'a str) -> impl Iterator<Item = &'a Self> {
         self.all(tag).inspect(|section| section.take("its parts are listed")).flat_map(|section| &section.children)
+    }
+
+    /// Returns the mark of a setting that the input does not write. It gets a line in the report.
+    pub fn implied(&self, name: &'static str) -> Rc<Mark> {
+        let mark = Rc::<Mark>::default();
+        self.defaults.borrow_mut().push((name, Rc::clone(&mark)));
+        mark
     }
 
     /// Marks this element and everything in it as changed.

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use toml::Value;
 
-use crate::model::{Cluster, Count, Device, Kind, MAX_LIST_LEN, Node, Parameters, Service, Target, ranking};
+use crate::model::{Cluster, Count, Device, Fencing, Kind, MAX_LIST_LEN, Node, Parameters, Service, Target, ranking};
+use crate::token::Token;
 use crate::{File, SECRET_FILE};
 
 /// The folder in which the nodes get the files of `secrets/`.
@@ -16,6 +17,8 @@ const SECRETS_FOLDER: &str = "/etc/quorate/secrets";
 const FIRST_PORT: u16 = 7501;
 const MAX_SEEDS: usize = 64;
 const MAX_VOTERS: usize = 7;
+/// The limit of `loss_timeout`, which leaves room for the default `grace`.
+const MAX_LOSS_TIMEOUT: Duration = Duration::from_secs(3599);
 
 /// The lines of a TOML table.
 #[derive(Default)]
@@ -107,7 +110,9 @@ fn agent(cluster: &Cluster, node: &Node) -> String {
     to.0 += "# Start all nodes, and run `quorate form` once on one of them.\n";
     to.set("quorum.bootstrap_expect", voters().take(MAX_VOTERS).count() as i64);
     to.set_some("quorum.vote", node.never_votes.then_some("never"));
-    to.set_time("timing.detect_timeout", cluster.detect_timeout);
+    let silence = cluster.silence.unwrap_or_else(|| Token::new(None, cluster.nodes.len()).silence());
+    to.set_time("quorum.lease", Some(silence));
+    to.set_time("timing.detect_timeout", Some(silence));
     to.set("api.socket", "/run/quorate/api.sock");
     to.set("tls.peer.authority", "cluster");
     to.set("tls.peer.secret_file", format!("/etc/quorate/{SECRET_FILE}"));
@@ -145,6 +150,7 @@ fn service(cluster: &Cluster, from: &Service) -> String {
             to.set("ocf.agent", agent.as_str());
             to.set_map("ocf.parameters", from.parameters.plain.clone());
             to.set_secrets(&from.name, &from.parameters);
+            to.set_some("resource_name", from.resource_name.as_deref());
             to.set_flag("pacemaker_commands", from.pacemaker_commands && from.promoted.is_none());
             to.set_time("monitor_timeout", timeout("monitor"));
         }
@@ -153,12 +159,18 @@ fn service(cluster: &Cluster, from: &Service) -> String {
     }
     to.set_time("start_timeout", timeout("start"));
     to.set_time("stop_timeout", timeout("stop"));
+    // Pacemaker gives a stop its whole time, also without quorum.
+    to.set_time("loss_timeout", timeout("stop").max(timeout("demote")).map(|time| time.min(MAX_LOSS_TIMEOUT)));
     to.set_time("health.interval", from.interval);
     to.set_some("restart.tries", from.tries);
     to.set_time("restart.window", from.window);
-    if from.requires_fencing && from.count != Count::EveryMember {
-        to.set("fencing", "required");
-        to.set_flag("fence_on_stop_failure", !from.blocks_on_stop_failure);
+    match from.fencing {
+        Fencing::Required => {
+            to.set("fencing", "required");
+            to.set_flag("fence_on_stop_failure", !from.blocks_on_stop_failure);
+        }
+        Fencing::None => to.0 += "fencing = \"none\"  # as in Pacemaker: it can run on two nodes at once\n",
+        Fencing::Needless => {}
     }
     to.set_list("requires", from.requires.iter().map(name).collect());
     to.set_list("after", from.after.iter().filter(|target| !from.requires.contains(target)).map(name).collect());
@@ -174,11 +186,15 @@ fn service(cluster: &Cluster, from: &Service) -> String {
     to.set_flag("placement.failback", from.failback);
     if let Some(count) = from.promoted {
         to.set("promoted.count", count as i64);
+        // Pacemaker promotes the best replica that is left, whatever it lacks.
+        to.set("promoted.replication", "asynchronous");
         let preferred = ranking(&from.promotion_scores).into_iter().take(MAX_LIST_LEN);
         to.set_list("promoted.preferred", node_names(cluster, preferred));
         to.set_time("promoted.promote_timeout", timeout("promote"));
         to.set_time("promoted.demote_timeout", timeout("demote"));
     }
+    // The second `#` stays when the user removes the first one from all lines.
+    to.set_list("# accept_risks", from.risks.iter().map(|&risk| risk.to_owned()).collect());
     to.finish(from.inactive.as_deref())
 }
 

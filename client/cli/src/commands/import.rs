@@ -47,7 +47,7 @@ pub fn run(mut out: Output, args: &ImportArgs) -> Result<(), Failure> {
     let [corosync, cib] = paths.map(|path| path.map(Source::read).transpose());
     let mut import = quorate_import::import(corosync?.as_ref().map(Source::input), cib?.as_ref().map(Source::input))
         .map_err(|error| Failure::Usage(error.to_string()))?;
-    if args.corosync.is_some() {
+    if import.files.iter().any(|file| file.path.starts_with("nodes/")) {
         let text = format!("{}{}\n", Uuid::new_v4().simple(), Uuid::new_v4().simple());
         import.files.push(File { path: SECRET_FILE.to_owned(), text });
     }

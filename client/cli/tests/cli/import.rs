@@ -28,6 +28,13 @@ async fn import_writes_private_files_and_overwrites_nothing() {
 }
 
 #[tokio::test]
+async fn nodes_of_a_cib_alone_get_their_secret() {
+    let folder = tempfile::tempdir().unwrap();
+    json(UNUSED, &format!("import --cib {FIXTURES}/cib.xml --out {}", folder.path().display())).await;
+    assert!(folder.path().join("secret").exists());
+}
+
+#[tokio::test]
 async fn refusal_exits_with_5_and_broken_file_with_2() {
     for (text, expected, message) in [("totem {\nodd: 1\n}", 5, "report.txt"), ("totem {\nodd\n}", 2, "in:2: ")] {
         let folder = tempfile::tempdir().unwrap();

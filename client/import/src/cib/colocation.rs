@@ -3,8 +3,8 @@
 //! A service has only one `with`, which also orders it. So services that share a node form a tree, and a constraint
 //! joins two trees in a direction that agrees with the orders.
 
-use super::constraints::{CYCLE, Converted, add, is_promoted};
-use super::values::{INFINITY, score};
+use super::constraints::{CYCLE, Converted, Link, add, is_promoted};
+use super::values::{INFINITY, boolean, score};
 use super::{Converter, Resource};
 use crate::model::{Count, Target};
 use crate::tree::Element;
@@ -14,8 +14,8 @@ const ALSO_REQUIRES: &str = "placement.with and requires: the service starts aft
 /// A resource, and whether its promoted role is meant.
 type Side<'r> = (&'r Resource, bool);
 
-impl Converter<'_> {
-    pub(super) fn read_colocation(&mut self, element: &Element) -> Converted {
+impl<'a> Converter<'a> {
+    pub(super) fn read_colocation(&mut self, element: &'a Element) -> Converted {
         let is_together = match element.read("score").and_then(score) {
             Some(0) => {
                 element.change_all("not needed: the score 0 has no effect");
@@ -26,6 +26,8 @@ impl Converter<'_> {
         };
         if element.read("node-attribute").is_some_and(|name| name != "#uname") {
             return Err("services can share only a node, not the value of an attribute");
+        } else if element.read("influence").is_some_and(|value| boolean(value) != Some(true)) {
+            return Err("a service that keeps failing always moves its whole group");
         }
         element.take(if is_together { "placement.with" } else { "placement.apart" });
         if element.all("resource_set").next().is_none() {
@@ -33,7 +35,8 @@ impl Converter<'_> {
             let (own, others) = (self.operand(element, "rsc")?, self.operand(element, "with-rsc")?);
             return self.colocate_all((&own, own_role), (&others, other_role), is_together, element);
         }
-        // Within a set, each member follows those before it. A set follows the set after it.
+        // Within a set, each member follows those before it. A set follows the set after it, and the ends
+        // of sequential sets stand for them.
         let mut previous: (Vec<Resource>, bool) = (Vec::new(), false);
         for set in element.all("resource_set") {
             let (is_role, set) = (is_promoted(set, "role")?, self.set(set)?);
@@ -41,8 +44,10 @@ impl Converter<'_> {
                 let earlier = &set.members[if is_together { index - 1 } else { 0 }..index];
                 self.colocate_all((&set.members[index..=index], is_role), (earlier, is_role), is_together, element)?;
             }
-            self.colocate_all((&previous.0, previous.1), (&set.members, is_role), is_together, element)?;
-            previous = (set.members, is_role);
+            let count = if set.is_sequential { set.members.len().min(1) } else { set.members.len() };
+            let last = &set.members[set.members.len() - count..];
+            self.colocate_all((&previous.0, previous.1), (last, is_role), is_together, element)?;
+            previous = (set.members[..count].to_vec(), is_role);
         }
         Ok(())
     }
@@ -52,7 +57,7 @@ impl Converter<'_> {
         own: (&[Resource], bool),
         others: (&[Resource], bool),
         is_together: bool,
-        element: &Element,
+        element: &'a Element,
     ) -> Converted {
         for resource in own.0 {
             for other in others.0 {
@@ -62,7 +67,7 @@ impl Converter<'_> {
         Ok(())
     }
 
-    fn colocate(&mut self, own: Side, other: Side, is_together: bool, element: &Element) -> Converted {
+    fn colocate(&mut self, own: Side, other: Side, is_together: bool, element: &'a Element) -> Converted {
         let (Some(&service), Some(&partner)) = (own.0.services.first(), other.0.services.first()) else {
             return Err("a fence device or an empty group has no node");
         };
@@ -93,24 +98,20 @@ impl Converter<'_> {
             Err(CYCLE)
         } else {
             if !target.is_role {
-                element
-                    .change("placement.apart and after: if too few nodes are left, the service that starts first runs");
+                self.yield_to(service, partner, element)?;
             }
             add(&mut self.cluster.services[service].apart, target)
         }
     }
 
-    /// Makes each service start after those that it avoids, unless they are ordered already. The lower level wins a node, as the
+    /// Makes a service start after one that it avoids, unless they are ordered already. The lower level wins a node, as the
     /// other resource does in Pacemaker.
-    pub(super) fn order_rivals(&mut self) {
-        for service in 0..self.cluster.services.len() {
-            for rival in self.cluster.services[service].apart.clone().into_iter().filter(|rival| !rival.is_role) {
-                if !self.depends_on(rival.service, service) && !self.depends_on(service, rival.service) {
-                    // With a full list, level and name decide.
-                    let _ = add(&mut self.cluster.services[service].after, rival);
-                }
-            }
+    fn yield_to(&mut self, service: usize, rival: usize, element: &Element) -> Converted {
+        element.change("placement.apart and after: if too few nodes are left, the service that starts first runs");
+        if self.depends_on(rival, service) || self.depends_on(service, rival) {
+            return Ok(());
         }
+        add(&mut self.cluster.services[service].after, Target::service(rival))
     }
 
     /// Makes a service require its partner, unless it starts first. `with` alone would leave it beside a failed one.
@@ -123,14 +124,14 @@ impl Converter<'_> {
         add(&mut self.cluster.services[service].requires, target)
     }
 
-    fn join(&mut self, service: usize, target: Target, element: &Element) -> Converted {
+    fn join(&mut self, service: usize, target: Target, element: &'a Element) -> Converted {
         let (own_root, other_root) =
             (self.root(service), if target.is_role { target } else { self.root(target.service) });
         if self.chain(service).contains(&target) || own_root == other_root && self.is_on_one_node(own_root) {
             element.take("other links put the services on one node");
             return Ok(());
         }
-        if self.try_link(own_root, target) {
+        if self.try_link(own_root, target, element) {
             if own_root.service != service {
                 element.change("placement.with of an earlier service, since each service has only one");
             } else if !self.cluster.services[service].requires.contains(&target) {
@@ -140,7 +141,9 @@ impl Converter<'_> {
         }
         // With one node on each side, the direction makes no difference to where they run.
         let is_reversible = self.is_on_one_node(own_root) && self.is_on_one_node(other_root);
-        if is_reversible && [Target::service(service), own_root].into_iter().any(|to| self.try_link(other_root, to)) {
+        if is_reversible
+            && [Target::service(service), own_root].into_iter().any(|to| self.try_link(other_root, to, element))
+        {
             element.change("placement.with in the other direction, which agrees with the other constraints");
             return Ok(());
         }
@@ -148,11 +151,12 @@ impl Converter<'_> {
     }
 
     /// Sets `with` of a service that has none, unless that closes a circle.
-    fn try_link(&mut self, from: Target, to: Target) -> bool {
+    fn try_link(&mut self, from: Target, to: Target, constraint: &'a Element) -> bool {
         let is_free = !from.is_role && self.cluster.services[from.service].with.is_none();
         let is_possible = is_free && !self.depends_on(to.service, from.service);
         if is_possible {
             self.cluster.services[from.service].with = Some(to);
+            self.joints.push(Link { service: from.service, target: to, constraint });
         }
         is_possible
     }
@@ -162,12 +166,12 @@ impl Converter<'_> {
         self.is_on_one_node(Target::service(service)) && !self.is_on_one_node(Target::service(clone))
     }
 
-    fn runs_with(&self, service: usize, other: usize) -> bool {
+    pub(super) fn runs_with(&self, service: usize, other: usize) -> bool {
         self.chain(service).iter().any(|link| link.service == other)
     }
 
     /// Returns a service, and all that it runs with.
-    fn chain(&self, service: usize) -> Vec<Target> {
+    pub(super) fn chain(&self, service: usize) -> Vec<Target> {
         let next = |link: &Target| {
             if link.is_role { Some(Target::service(link.service)) } else { self.cluster.services[link.service].with }
         };

@@ -1,9 +1,8 @@
-//! Refuses services that Pacemaker allows but Quorate does not: those that share a systemd unit or storage, or whose
-//! nodes cannot be listed.
+//! Refuses services that Pacemaker allows but Quorate does not: those that share a systemd unit or storage.
 
 use std::collections::BTreeMap;
 
-use super::{Converter, refused};
+use super::Converter;
 use crate::model::{Count, Kind, Service};
 
 /// Resource agents for storage, each with the parameter that names it.
@@ -25,9 +24,6 @@ impl Converter<'_> {
         for (index, service) in
             self.cluster.services.iter().enumerate().filter(|(_, service)| service.inactive.is_none())
         {
-            if service.has_too_many_nodes {
-                conflicts.insert(index, "its location constraints need a list of more than 64 nodes");
-            }
             if let Kind::Systemd(unit) = &service.kind
                 && let Some(other) = units.insert(unit, index)
             {
@@ -42,15 +38,7 @@ impl Converter<'_> {
                 conflicts.extend([index, other].map(|index| (index, "a service on another node may use this storage")));
             }
         }
-        for (id, resource) in &self.resources {
-            let Some((element, &index)) = self.elements.get(&("primitive", *id)).zip(resource.services.first()) else {
-                continue;
-            };
-            if let Some(reason) = conflicts.get(&index) {
-                element.refuse(*reason);
-                self.cluster.services[index].deactivate(refused(element));
-            }
-        }
+        conflicts.into_iter().for_each(|(index, reason)| self.refuse_service(index, reason));
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::values::{Role, boolean, role};
 use super::{Converter, Resource, refused};
-use crate::model::{MAX_LIST_LEN, Target};
+use crate::model::{MAX_LIST_LEN, Service, Target};
 use crate::tree::Element;
 
 /// The result of converting a constraint. The error is the reason for its refusal.
@@ -16,37 +16,51 @@ pub struct Set {
     pub is_sequential: bool,
 }
 
+/// A dependency of a service, with the constraint that has asked for it.
+#[derive(Clone, Copy)]
+pub struct Link<'a> {
+    pub service: usize,
+    pub target: Target,
+    pub constraint: &'a Element,
+}
+
 impl<'a> Converter<'a> {
     pub(super) fn read_constraints(&mut self, configuration: &'a Element) {
         for tag in configuration.section("tags").filter(|tag| tag.tag == "tag") {
             tag.change_all("constraints name the tagged resources instead");
             self.aliases.entry(&tag.id).or_default().extend(tag.all("obj_ref").map(|member| member.id.as_str()));
         }
-        // Orders come first, since they decide the direction of placement.with. Locations depend on the result.
-        let mut constraints: Vec<_> = configuration.section("constraints").collect();
-        constraints.sort_by_cached_key(|constraint| match constraint.tag.as_str() {
-            "rsc_order" if constraint.peek("first-action") == Some("demote") => 3,
+        let constraints: Vec<_> = configuration.section("constraints").collect();
+        let stage = |constraint: &Element| match constraint.tag.as_str() {
             "rsc_order" => 0,
-            "rsc_location" => 4,
-            _ if constraint.peek("score").is_some_and(|score| score.starts_with('-')) => 2,
-            _ => 1,
-        });
-        for constraint in constraints {
-            let result = match constraint.tag.as_str() {
-                "rsc_order" => self.read_order(constraint),
-                "rsc_colocation" => self.read_colocation(constraint),
-                "rsc_location" => self.read_location(constraint),
-                "rsc_ticket" => {
-                    Err("tickets need a cluster of clusters: set it up, and give the service the key ticket")
-                }
-                _ => Err("Quorate has no such constraint"),
-            };
-            result.unwrap_or_else(|reason| constraint.refuse(reason));
-            if !constraint.is_all_accepted() {
-                self.deactivate_subjects(constraint);
-            }
-        }
+            "rsc_colocation" if constraint.peek("score").is_some_and(|score| score.starts_with('-')) => 2,
+            "rsc_colocation" => 1,
+            _ => 3,
+        };
+        let of_stage = |number| constraints.iter().copied().filter(move |constraint| stage(constraint) == number);
+        // Orders come first, since they decide the direction of placement.with. Locations depend on the result.
+        of_stage(0).for_each(|constraint| self.read_constraint(constraint));
+        self.propose_advice();
+        of_stage(1).for_each(|constraint| self.read_constraint(constraint));
+        self.cluster.services.iter_mut().for_each(|service| service.after.clear());
+        of_stage(2).for_each(|constraint| self.read_constraint(constraint));
+        self.finish_orders();
+        of_stage(3).for_each(|constraint| self.read_constraint(constraint));
         self.place_services();
+        for constraint in constraints.iter().filter(|constraint| !constraint.is_all_accepted()) {
+            self.deactivate_subjects(constraint);
+        }
+    }
+
+    fn read_constraint(&mut self, constraint: &'a Element) {
+        let result = match constraint.tag.as_str() {
+            "rsc_order" => self.read_order(constraint),
+            "rsc_colocation" => self.read_colocation(constraint),
+            "rsc_location" => self.read_location(constraint),
+            "rsc_ticket" => Err("tickets need a cluster of clusters: set it up, and give the service the key ticket"),
+            _ => Err("Quorate has no such constraint"),
+        };
+        result.unwrap_or_else(|reason| constraint.refuse(reason));
     }
 
     /// Comments out the services that a refused constraint would have restricted.
@@ -113,6 +127,22 @@ impl<'a> Converter<'a> {
 
     /// Returns whether a service is another one, or starts after it.
     pub(super) fn depends_on(&self, service: usize, other: usize) -> bool {
+        self.reaches(service, other, |service, queue| queue.extend(service.dependencies()))
+    }
+
+    /// Returns whether a service is another one, or Pacemaker runs it only on a node of that.
+    pub(super) fn follows(&self, service: usize, other: usize) -> bool {
+        self.reaches(service, other, |service, queue| queue.extend(&service.partners))
+    }
+
+    /// Returns whether a service is another one, or runs only while that does.
+    pub(super) fn requires(&self, service: usize, other: usize) -> bool {
+        self.reaches(service, other, |service, queue| {
+            queue.extend(service.requires.iter().map(|target| target.service))
+        })
+    }
+
+    fn reaches(&self, service: usize, other: usize, add_next: fn(&Service, &mut Vec<usize>)) -> bool {
         let mut seen = vec![false; self.cluster.services.len()];
         let mut queue = vec![service];
         self.spend(seen.len() / 16);
@@ -120,7 +150,7 @@ impl<'a> Converter<'a> {
             if index == other || !self.spend(1) {
                 return true;
             } else if !std::mem::replace(&mut seen[index], true) {
-                queue.extend(self.cluster.services[index].dependencies());
+                add_next(&self.cluster.services[index], &mut queue);
             }
         }
         false

@@ -11,7 +11,7 @@ use super::values::{Role, duration, refuse_value, role};
 use super::{Converter, is_listed, refused};
 use crate::model::Device;
 use crate::names::is_parameter;
-use crate::tree::Element;
+use crate::tree::{Element, Mark};
 
 /// Agents that cut no power, or need a daemon that works with Pacemaker.
 const UNSUPPORTED_AGENTS: &str = "fence_scsi fence_mpath fence_kdump fence_sbd fence_watchdog fence_compute \
@@ -23,7 +23,7 @@ const CONTROLLER_AGENTS: [&str; 6] =
 const MAX_LEVELS: usize = 8;
 
 /// Reads the time limit of a device.
-pub fn timeout(value: &str, pair: &Element) -> Option<Duration> {
+pub fn timeout(value: &str, pair: &Mark) -> Option<Duration> {
     let Some(time) = duration(value) else {
         refuse_value(pair);
         return None;
@@ -70,7 +70,9 @@ impl<'a> Converter<'a> {
         for (name, value, pair) in all.iter() {
             match (name, value) {
                 ("pcmk_host_list" | "pcmk_host_map", _) => pair.take("nodes and plugs"),
-                ("pcmk_host_check", "static-list") | ("pcmk_host_argument", "plug" | "port" | "none") => {
+                ("pcmk_host_check", "static-list")
+                | ("pcmk_host_argument", "plug" | "port" | "none")
+                | ("plug" | "port", "dynamic") => {
                     pair.take("nodes and plugs");
                 }
                 ("pcmk_reboot_action" | "action", "off" | "reboot") | ("pcmk_off_action", "off") => {
@@ -109,22 +111,31 @@ impl<'a> Converter<'a> {
         let map = get("pcmk_host_map").unwrap_or_default().replace("\\ ", "\0");
         let entries = Vec::from_iter(map.split([' ', ';', '\t']).map(|entry| entry.replace('\0', " ")));
         for entry in entries.iter().filter(|entry| !entry.is_empty()) {
-            let is_single = |(_, plug): &(&str, &str)| !plug.is_empty() && !plug.contains([',', '\\', '\n', '\r']);
+            // Like Pacemaker, Quorate passes several plugs in one call, which fence agents answer with "off" only if all are.
+            let is_valid = |(_, plugs): &(&str, &str)| {
+                let has_more_nodes = plugs.contains(',') && plugs.contains([':', '=']);
+                !plugs.split(',').any(str::is_empty) && !plugs.contains(['\\', '\n', '\r']) && !has_more_nodes
+            };
             let (host, plug) =
-                entry.split_once([':', '=']).filter(is_single).ok_or("pcmk_host_map needs one plug for each node")?;
+                entry.split_once([':', '=']).filter(is_valid).ok_or("pcmk_host_map needs the form n1:1;n2:2,3")?;
             targets.insert(host, Some(plug));
         }
         if targets.is_empty() {
             return Err("a device needs a fixed list of nodes: set pcmk_host_list or pcmk_host_map");
         }
-        let has_fixed_plug = get("plug").or(get("port")).is_some() || get("pcmk_host_argument") == Some("none");
+        let is_fixed = |name| get(name).is_some_and(|plug| plug != "dynamic");
+        let has_fixed_plug = is_fixed("plug") || is_fixed("port") || get("pcmk_host_argument") == Some("none");
         let is_controller = CONTROLLER_AGENTS.iter().any(|start| to.agent.starts_with(start));
         if (has_fixed_plug || is_controller) && targets.len() > 1 {
             return Err("several nodes would get the same call");
         }
+        // Pacemaker ignores the case of names, so a plug must win over another spelling in the list.
+        let mut targets = Vec::from_iter(targets);
+        targets.sort_by_key(|(_, plug)| plug.is_some());
         for (host, plug) in targets {
             let node = self.node(host).ok_or("the device names a node that is not imported")?;
-            let plug = plug.or((!is_controller).then_some(host)).filter(|_| !has_fixed_plug);
+            let name = self.cluster.nodes[node].original.as_str();
+            let plug = plug.or((!is_controller).then_some(name)).filter(|_| !has_fixed_plug);
             to.nodes.insert(node, plug.map(str::to_owned));
         }
         Ok(())
@@ -214,9 +225,11 @@ impl<'a> Converter<'a> {
         let (mut calls, mut shared) = (BTreeMap::new(), BTreeSet::new());
         for (index, device) in self.cluster.devices.iter().enumerate().filter(|(_, device)| device.inactive.is_none()) {
             let plugs: &mut BTreeMap<_, _> = calls.entry((&device.agent, &device.parameters.plain)).or_default();
-            for (node, plug) in &device.nodes {
-                if let Some((_, other)) = plugs.insert(plug, (node, index)).filter(|(other, _)| *other != node) {
-                    shared.extend([index, other]);
+            for (node, list) in &device.nodes {
+                for plug in list.as_deref().unwrap_or_default().split(',') {
+                    if let Some((_, other)) = plugs.insert(plug, (node, index)).filter(|(other, _)| *other != node) {
+                        shared.extend([index, other]);
+                    }
                 }
             }
         }

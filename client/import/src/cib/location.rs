@@ -1,11 +1,11 @@
-//! Converts location constraints. Scores are added up for each node, and then become a list of nodes.
+//! Converts location constraints. Their scores are added up for each service and node.
 
 use std::collections::BTreeMap;
 
 use super::constraints::{Converted, is_promoted};
-use super::values::{INFINITY, add_scores, score};
+use super::values::{add_scores, score, version};
 use super::{Converter, Resource};
-use crate::model::{Count, MAX_LIST_LEN, Node, Target, ranking};
+use crate::model::{MAX_LIST_LEN, Node, Target};
 use crate::tree::Element;
 
 const RUNTIME_RULE: &str =
@@ -77,19 +77,18 @@ impl Converter<'_> {
                 // A service that follows a role does not choose its node.
                 if let root @ Target { is_role: true, .. } = self.root(index)
                     && !is_ban
+                    && position == 0
                 {
                     element.change(
                         "promoted.preferred of the role that it follows, which decides only among equal scores",
                     );
                     add_all(&mut self.cluster.services[root.service].promotion_scores, scores);
                 }
-                // Only the first member of a group gets a finite negative score, which its own scores can outweigh.
+                // Only the first member of a group gets the scores.
                 let service = &mut self.cluster.services[index];
                 let follows = position > 0 && service.with == Some(Target::service(resource.services[position - 1]));
-                let own = |&(node, score): &(usize, i64)| {
-                    (node, if follows && score > -INFINITY { score.max(0) } else { score })
-                };
-                let scores: Vec<_> = scores.iter().map(own).collect();
+                let scores: Vec<_> =
+                    scores.iter().map(|&(node, score)| (node, if follows { 0 } else { score })).collect();
                 // Pacemaker adds the scores of a promotable clone to those of its role.
                 if !is_role && !is_ban && service.promoted.is_some() {
                     element
@@ -177,55 +176,6 @@ impl Converter<'_> {
             || name.ends_with("-data-status")
             || name.match_indices(['-', '_']).take(MAX_LIST_LEN).any(|(end, _)| has_role(&name[..end]))
     }
-
-    /// Turns the scores of each service into its placement.
-    pub(super) fn place_services(&mut self) {
-        // The first service of a group chooses the node, so it gets the preferences of all. The ban of a later one only
-        // cancels a preference: placement then avoids that node, but uses it if no other is left.
-        let mut totals: Vec<BTreeMap<usize, i64>> =
-            self.cluster.services.iter().map(|service| service.scores.clone()).collect();
-        let mut stickiness = vec![0; totals.len()];
-        let mut avoided = Vec::new();
-        for (index, service) in self.cluster.services.iter().enumerate() {
-            let root = self.root(index);
-            stickiness[root.service] = add_scores(stickiness[root.service], service.stickiness.unwrap_or(0).max(0));
-            for (node, score) in service.scores.iter().filter(|_| !root.is_role && root.service != index) {
-                let total = totals[root.service].entry(*node).or_default();
-                *total = if *total < 0 { *total } else { (*total).max(*score) };
-                avoided.extend((*score < 0).then_some((root.service, *node)));
-            }
-        }
-        for (root, node) in avoided {
-            totals[root].entry(node).and_modify(|total| *total = (*total).min(0));
-        }
-        let (nodes, is_opt_in) = (self.cluster.nodes.len(), self.properties.is_opt_in);
-        for ((service, totals), stickiness) in self.cluster.services.iter_mut().zip(totals).zip(stickiness) {
-            let is_allowed = |node: &usize| {
-                totals.get(node).is_none_or(|score| *score >= 0) && (!is_opt_in || service.scores.contains_key(node))
-            };
-            let mut preferred: Vec<_> = ranking(&totals).into_iter().filter(is_allowed).collect();
-            let [best, second] = [0, 1].map(|rank| preferred.get(rank).map_or(0, |node| totals[node]));
-            let allowed: Vec<_> = (0..nodes).filter(is_allowed).collect();
-            service.only_preferred = is_opt_in || allowed.len() < nodes;
-            service.failback =
-                service.count == Count::Single && service.with.is_none() && best > add_scores(second, stickiness);
-            if service.only_preferred {
-                preferred.extend(allowed.iter().filter(|node| totals.get(node).is_none_or(|score| *score == 0)));
-                service.has_too_many_nodes = preferred.len() > MAX_LIST_LEN;
-                if preferred.is_empty() {
-                    service.deactivate("its location constraints allow no node");
-                }
-            } else if service.count == Count::EveryMember {
-                preferred.clear();
-            }
-            if let Count::Instances(count) = &mut service.count {
-                *count = allowed.len().clamp(1, *count);
-                service.promoted = service.promoted.map(|promoted| promoted.min(*count));
-            }
-            preferred.truncate(MAX_LIST_LEN);
-            service.preferred = preferred;
-        }
-    }
 }
 
 fn add_all(totals: &mut BTreeMap<usize, i64>, scores: &[(usize, i64)]) {
@@ -233,13 +183,6 @@ fn add_all(totals: &mut BTreeMap<usize, i64>, scores: &[(usize, i64)]) {
         let total = totals.entry(*node).or_default();
         *total = add_scores(*total, *score);
     }
-}
-
-/// Parses a version such as `1.10`. Zeros at its end make no difference.
-fn version(text: &str) -> Option<Vec<u64>> {
-    let mut parts: Vec<u64> = text.split('.').map(|part| part.parse().ok()).collect::<Option<_>>()?;
-    parts.truncate(parts.iter().rposition(|part| *part != 0).map_or(0, |last| last + 1));
-    Some(parts)
 }
 
 fn attribute<'n>(node: &'n Node, name: &str) -> Option<&'n str> {

@@ -60,6 +60,11 @@ impl<'a> Converter<'a> {
         self.nodes.get(name).copied().or_else(|| self.spend(self.cluster.nodes.len()).then(unlisted)?)
     }
 
+    /// Returns the nodes whose names change, so that resource agents see another one.
+    pub(super) fn renamed_nodes(&self) -> impl Iterator<Item = &Node> {
+        self.cluster.nodes.iter().filter(|node| !node.original.is_empty() && node.original != node.name)
+    }
+
     fn read_node(&mut self, element: &'a Element, index: usize) {
         element
             .attribute("description")
@@ -88,10 +93,10 @@ impl<'a> Converter<'a> {
         }
     }
 
-    /// Returns the new name of an attribute. Resource agents put the name of their service into it.
+    /// Returns the new name of an attribute. Resource agents put their name into it, and a role cannot keep its old one.
     pub(super) fn attribute_name(&self, name: &str) -> String {
         let splits = name.match_indices(['_', '-']).map(|(at, _)| at);
-        let service = |id: &str| self.service_names.get(id);
+        let service = |id: &str| self.role_names.get(id);
         let by_prefix = splits.clone().rev().find_map(|at| Some(format!("{}{}", service(&name[..at])?, &name[at..])));
         let by_suffix = || splits.clone().find_map(|at| Some(format!("{}{}", &name[..=at], service(&name[at + 1..])?)));
         by_prefix.or_else(by_suffix).unwrap_or_else(|| name.to_owned())

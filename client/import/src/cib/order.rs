@@ -1,27 +1,27 @@
 //! Converts order constraints to `requires` and `after`.
 
-use super::constraints::{CYCLE, Converted, add};
+use super::constraints::{CYCLE, Converted, Link, add};
 use super::values::{boolean, score};
 use super::{Converter, Resource};
-use crate::model::{Count, Target};
+use crate::model::Count;
 use crate::tree::Element;
 
-const ADDRESS_ENDS_FIRST: &str = "the address ends before the demotion, so replicas must not replicate through it: \
-    see docs/guides/promoted-roles.md#postgresql";
+const ENDS_BEFORE_DEMOTION: &str = "a service that needs the role ends before the demotion. If it is an address, \
+    replicas must not replicate through it";
 
 /// A resource and its action.
 type Step<'r> = (&'r Resource, &'r str);
 
 /// The options of an order constraint.
 #[derive(Clone, Copy)]
-struct Order<'r> {
-    element: &'r Element,
+struct Order<'a> {
+    element: &'a Element,
     is_mandatory: bool,
     is_symmetrical: bool,
 }
 
-impl Converter<'_> {
-    pub(super) fn read_order(&mut self, element: &Element) -> Converted {
+impl<'a> Converter<'a> {
+    pub(super) fn read_order(&mut self, element: &'a Element) -> Converted {
         let is_mandatory = match (element.read("kind"), element.read("score").map(score)) {
             (Some("Optional"), _) | (None, Some(Some(0))) => false,
             (Some("Mandatory"), _) | (None, None | Some(Some(1..))) => true,
@@ -51,14 +51,14 @@ impl Converter<'_> {
         Ok(())
     }
 
-    fn order_all(&mut self, first: (&[Resource], &str), then: (&[Resource], &str), order: Order) -> Converted {
+    fn order_all(&mut self, first: (&[Resource], &str), then: (&[Resource], &str), order: Order<'a>) -> Converted {
         for earlier in first.0 {
             then.0.iter().try_for_each(|later| self.order_steps((earlier, first.1), (later, then.1), order))?;
         }
         Ok(())
     }
 
-    fn order_steps(&mut self, first: Step, then: Step, order: Order) -> Converted {
+    fn order_steps(&mut self, first: Step, then: Step, order: Order<'a>) -> Converted {
         if first.0.services.is_empty() || then.0.services.is_empty() {
             return Err("a fence device or an empty group cannot be ordered");
         } else if !order.is_symmetrical {
@@ -68,10 +68,7 @@ impl Converter<'_> {
             ("start" | "promote", "start") => self.start_after(then.0, first.0, first.1 == "promote", order),
             // The reverse of an order of stops is one of starts.
             ("stop", "stop" | "demote") => self.start_after(first.0, then.0, then.1 == "demote", order),
-            ("demote", "stop") if !order.is_symmetrical && self.is_address_of_role(then.0, first.0) => {
-                order.element.change(ADDRESS_ENDS_FIRST);
-                Ok(())
-            }
+            ("demote", "stop") => Err(ENDS_BEFORE_DEMOTION),
             (_, "promote") if self.cluster.services[then.0.services[0]].promoted.is_none() => {
                 Err("the later resource has no role to promote: set then-action, whose default is first-action")
             }
@@ -80,30 +77,62 @@ impl Converter<'_> {
         }
     }
 
-    /// Returns whether a resource has an address, and requires the role of another one.
-    fn is_address_of_role(&self, addresses: &Resource, replicas: &Resource) -> bool {
-        let (services, role) = (&self.cluster.services, Target { service: replicas.services[0], is_role: true });
-        let first = &services[addresses.services[0]];
-        (first.with == Some(role) || first.requires.contains(&role))
-            && addresses.services.iter().any(|index| services[*index].agent_type().starts_with("IPaddr"))
-    }
-
-    fn start_after(&mut self, later: &Resource, earlier: &Resource, is_role: bool, order: Order) -> Converted {
+    fn start_after(&mut self, later: &Resource, earlier: &Resource, is_role: bool, order: Order<'a>) -> Converted {
         // The members of a group form a chain, so its ends are enough.
         let dependents = if later.is_loose { &later.services } else { &later.services[..1] };
         let skipped = if earlier.is_loose { 0 } else { earlier.services.len() - 1 };
         for &dependent in dependents {
             for &service in &earlier.services[skipped..] {
-                let target = self.target(service, is_role)?;
-                if self.depends_on(service, dependent) {
+                let link =
+                    Link { service: dependent, target: self.target(service, is_role)?, constraint: order.element };
+                if !self.spend(100) {
+                    return Ok(());
+                } else if !order.is_mandatory {
+                    self.advice.push(link);
+                    continue;
+                } else if self.depends_on(service, dependent) {
                     return Err(CYCLE);
-                } else if !is_role && order.is_mandatory && self.cluster.services[service].count != Count::Single {
+                } else if !is_role && self.cluster.services[service].count != Count::Single {
                     order.element.change("requires: the instance on the same node counts, or else any one");
                 }
-                let to = &mut self.cluster.services[dependent];
-                add(if order.is_mandatory { &mut to.requires } else { &mut to.after }, target)?;
+                self.one_way_orders.extend((!order.is_symmetrical).then_some(link));
+                add(&mut self.cluster.services[dependent].requires, link.target)?;
             }
         }
         Ok(())
+    }
+
+    /// Lets the optional orders of single instances decide the direction of colocations. That of a clone is fixed.
+    pub(super) fn propose_advice(&mut self) {
+        for Link { service, target, .. } in self.advice.clone() {
+            let is_single = |index: usize| self.cluster.services[index].count == Count::Single;
+            if is_single(service) && is_single(target.service) && !self.depends_on(target.service, service) {
+                // `finish_orders` reports a full list.
+                let _ = add(&mut self.cluster.services[service].after, target);
+            }
+        }
+    }
+
+    /// Converts the orders whose outcome depends on the colocations.
+    pub(super) fn finish_orders(&mut self) {
+        for Link { service, target, constraint } in std::mem::take(&mut self.advice) {
+            if self.depends_on(target.service, service) {
+                constraint
+                    .change("the order is only advice, and other constraints start the services in the opposite one");
+            } else if let Err(reason) = add(&mut self.cluster.services[service].after, target) {
+                constraint.refuse(reason);
+            }
+        }
+        for &Link { service, target, constraint } in &self.one_way_orders {
+            let is_tied = if target.is_role {
+                self.chain(service).contains(&target)
+            } else {
+                self.follows(service, target.service)
+            };
+            if !is_tied {
+                constraint
+                    .refuse("a service that waits for another one also stops with it, which only a colocation implies");
+            }
+        }
     }
 }

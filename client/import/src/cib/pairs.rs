@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use super::defaults::Subject;
 use super::{Converter, refused, values};
 use crate::tree::Element;
 
@@ -61,46 +62,57 @@ fn value(pair: &Element) -> &str {
 impl<'a> Converter<'a> {
     /// Returns the pairs of all sets with this tag in an element.
     pub(super) fn pairs(&self, owner: &'a Element, tag: &'a str) -> Pairs<'a> {
+        self.joint_pairs(&[owner], tag, None)
+    }
+
+    /// Returns the pairs of several elements whose sets compete. Only the rules of defaults have a subject.
+    pub(super) fn joint_pairs(&self, owners: &[&'a Element], tag: &'a str, subject: Option<Subject>) -> Pairs<'a> {
         let mut to = Pairs::default();
-        if !self.spend(owner.children.len()) {
+        if !self.spend(owners.iter().map(|owner| owner.children.len()).sum()) {
             return to;
         }
         let mut sets = Vec::new();
-        for reference in owner.all(tag) {
+        for reference in owners.iter().flat_map(|owner| owner.all(tag)) {
             match self.resolve(reference) {
-                Some(set) if self.spend(set.attributes.len() + set.children.len()) => sets.push(set),
+                Some(set) if self.spend(set.size()) => sets.push(set),
                 _ => to.fault = Some(refused(reference)),
             }
         }
+        // Of sets with equal scores, Pacemaker takes the last one, although its manual says the first.
+        sets.reverse();
         let score = |set: &Element| set.peek("score").and_then(values::score).unwrap_or(0);
         sets.sort_by_cached_key(|set| (set.id != "cib-bootstrap-options", Reverse(score(set))));
-        sets.into_iter().for_each(|set| self.add_set(set, &mut to));
+        sets.into_iter().for_each(|set| self.add_set(set, subject, &mut to));
         if self.spend(to.cost()) { to } else { Pairs::default() }
     }
 
     /// Returns the pairs of `rsc_defaults`, `op_defaults` or `crm_config`.
-    pub(super) fn section_pairs(&self, configuration: &'a Element, section: &'a str, tag: &'a str) -> Pairs<'a> {
-        let mut to = Pairs::default();
-        for section in configuration.all(section) {
+    pub(super) fn section_pairs(&self, section: &'a str, tag: &'a str, subject: Option<Subject>) -> Pairs<'a> {
+        if !self.spend(self.configuration.children.len()) {
+            return Pairs::default();
+        }
+        let sections = Vec::from_iter(self.configuration.all(section));
+        let mut to = self.joint_pairs(&sections, tag, subject);
+        for section in sections {
             section.take("its parts are listed");
-            to.inherit(&self.pairs(section, tag));
             to.fault = to.fault.or(section.children.iter().find(|child| child.tag != tag).map(refused));
         }
         to
     }
 
-    fn add_set(&self, set: &'a Element, to: &mut Pairs<'a>) {
+    fn add_set(&self, set: &'a Element, subject: Option<Subject>, to: &mut Pairs<'a>) {
         set.read("score");
-        if set.all("rule").next().is_some() {
-            set.refuse("values cannot depend on a rule");
-        } else {
-            set.take("its parts are listed");
+        let applies =
+            set.all("rule").try_fold(true, |all, rule| Some(self.selects(self.resolve(rule)?, subject?)? && all));
+        match applies {
+            Some(_) => set.take("its parts are listed"),
+            None => set.refuse("only defaults can depend on a rule, and only on the agent and the operation"),
         }
         if !set.is_head_accepted() {
             to.fault = Some(refused(set));
             return;
         }
-        for child in &set.children {
+        for child in set.children.iter().filter(|child| child.tag != "rule") {
             let is_plain = |pair: &&Element| {
                 let is_known = |name: &str| matches!(name, "name" | "value");
                 pair.children.is_empty() && pair.attributes.iter().all(|attribute| is_known(&attribute.name))
@@ -110,6 +122,7 @@ impl<'a> Converter<'a> {
                 Some((_, pair)) if pair.read("value").is_none_or(|value| value == "#default") => {
                     pair.take_unused("no effect: it sets no value");
                 }
+                Some((_, pair)) if applies == Some(false) => pair.take_unused("no effect: its rule matches nothing"),
                 Some((name, pair)) => to.add(name, pair),
                 None => to.fault = Some(refused(child)),
             }

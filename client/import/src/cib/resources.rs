@@ -1,5 +1,6 @@
 //! Converts the section `resources`: groups and clones, and what their members inherit.
 
+use super::defaults::Subject;
 use super::pairs::Pairs;
 use super::values::{Role, boolean, role};
 use super::{Converter, Resource, refused};
@@ -10,20 +11,19 @@ use crate::tree::Element;
 pub const CONTAINER_KEYS: &str = "ordered collocated interleave notify globally-unique promotable clone-max clone-min \
     clone-node-max promoted-max promoted-node-max master-max master-node-max";
 
-/// The pairs that a resource passes on to its members.
+/// What a resource passes on to its members. The defaults come after it.
 #[derive(Clone, Default)]
 pub struct Scope<'a> {
     pub meta: Pairs<'a>,
     pub parameters: Pairs<'a>,
+    pub count: Count,
+    pub promoted: Option<usize>,
 }
 
 impl<'a> Converter<'a> {
     pub(super) fn read_resources(&mut self, configuration: &'a Element) {
-        let meta = self.section_pairs(configuration, "rsc_defaults", "meta_attributes");
-        self.operation_defaults = self.section_pairs(configuration, "op_defaults", "meta_attributes");
-        let defaults = Scope { meta, parameters: Pairs::default() };
         for element in configuration.section("resources") {
-            self.read_resource(element, &defaults, &["primitive", "group", "clone", "master"]);
+            self.read_resource(element, &Scope::default(), &["primitive", "group", "clone", "master"]);
         }
         for template in configuration.section("resources").filter(|element| element.tag == "template") {
             if !self.aliases.contains_key(template.id.as_str()) {
@@ -31,20 +31,18 @@ impl<'a> Converter<'a> {
                 template.change_all("not needed: no resource uses this template");
             }
         }
-        if self.cluster.services.is_empty() {
-            let all = defaults.meta.iter().chain(self.operation_defaults.iter());
-            all.for_each(|(.., pair)| pair.take_unused("no effect: there is no service"));
-        }
         if let Some(reason) = &self.properties.inactive {
             self.cluster.services.iter_mut().for_each(|service| service.deactivate(reason));
         }
     }
 
-    /// Returns the pairs of an element, followed by those that it inherits.
-    pub(super) fn scope(&self, element: &'a Element, parent: &Scope<'a>) -> Scope<'a> {
+    /// Returns the pairs of a resource and its template, followed by those that it inherits.
+    pub(super) fn scope(&self, elements: &[&'a Element], parent: &Scope<'a>) -> Scope<'a> {
         let mut scope = Scope {
-            meta: self.pairs(element, "meta_attributes"),
-            parameters: self.pairs(element, "instance_attributes"),
+            meta: self.joint_pairs(elements, "meta_attributes", None),
+            parameters: self.joint_pairs(elements, "instance_attributes", None),
+            count: parent.count,
+            promoted: parent.promoted,
         };
         if self.spend(parent.meta.cost() + parent.parameters.cost()) {
             scope.meta.inherit(&parent.meta);
@@ -84,15 +82,17 @@ impl<'a> Converter<'a> {
     }
 
     fn read_container(&mut self, element: &'a Element, parent: &Scope<'a>) -> Resource {
-        let mut scope = self.scope(element, parent);
+        let scope = self.scope(&[element], parent);
+        let mut meta = scope.meta.clone();
+        meta.inherit(&self.defaults(Subject::default()));
         element.attribute("description").into_iter().for_each(|text| text.change("only services have a description"));
         let is_stop =
             |(name, value, _): &(&str, &str, &Element)| *name == "target-role" && role(value) == Some(Role::Stopped);
         let stop = scope.meta.iter().find(is_stop).filter(|_| !parent.meta.iter().any(|pair| is_stop(&pair)));
         let (resource, mut fault) = if element.tag == "group" {
-            self.read_group(element, &mut scope)
+            self.read_group(element, &scope, &mut meta)
         } else {
-            self.read_clone(element, &mut scope)
+            self.read_clone(element, scope.clone(), &mut meta)
         };
         if resource.services.is_empty() {
             scope.meta.iter().for_each(|(.., pair)| pair.take_unused("no effect: there is no service"));
@@ -116,10 +116,10 @@ impl<'a> Converter<'a> {
         resource
     }
 
-    fn read_group(&mut self, element: &'a Element, scope: &mut Scope<'a>) -> (Resource, Option<String>) {
+    fn read_group(&mut self, element: &'a Element, scope: &Scope<'a>, meta: &mut Pairs) -> (Resource, Option<String>) {
         element.take("each member has requires and placement.with for the one before it");
         let mut flag = |name| {
-            let Some((value, pair)) = scope.meta.remove(name) else { return true };
+            let Some((value, pair)) = meta.remove(name) else { return true };
             pair.take("the links between the members");
             boolean(value) != Some(false)
         };
@@ -133,36 +133,47 @@ impl<'a> Converter<'a> {
             let (previous, service) = (Target::service(link[0]), &mut self.cluster.services[link[1]]);
             service.requires.extend(is_ordered.then_some(previous));
             service.with = is_colocated.then_some(previous);
+            service.partners.extend(is_colocated.then_some(link[0]));
         }
         (Resource { is_loose: !(is_ordered && is_colocated) && services.len() > 1, services }, None)
     }
 
-    fn read_clone(&mut self, element: &'a Element, scope: &mut Scope<'a>) -> (Resource, Option<String>) {
-        let options = CloneOptions::read(element, &mut scope.meta);
-        let member =
-            element.children.iter().find_map(|child| self.read_resource(child, scope, &["primitive", "group"]));
-        let resource = member.unwrap_or_default();
+    fn read_clone(
+        &mut self,
+        element: &'a Element,
+        mut scope: Scope<'a>,
+        meta: &mut Pairs,
+    ) -> (Resource, Option<String>) {
+        let options = CloneOptions::read(element, meta);
         let nodes = self.cluster.nodes.len().clamp(1, 1000);
         let instances = options.instances.map_or(nodes, |count| count.clamp(1, nodes));
-        element.take("the number of instances in placement");
-        if options.promoted.is_some() && resource.services.len() > 1 {
-            element.refuse("a group cannot be promoted as a whole");
-        }
-        for index in &resource.services {
-            let service = &mut self.cluster.services[*index];
-            // Only a number of instances has exclusive names, which fencing needs.
-            let is_counted = options.instances.is_some() || options.promoted.is_some();
-            service.count = if is_counted { Count::Instances(instances) } else { Count::EveryMember };
-            service.promoted = options.promoted.map(|count| count.min(instances));
-            self.cluster.role_count += usize::from(service.promoted.is_some());
-            if service.promoted.is_some() && matches!(service.kind, Kind::Systemd(_)) {
-                element.refuse("only a resource agent can be promoted");
-            } else if service.requires_fencing && !is_counted {
-                element.change("placement.every_member, which needs no fencing since no instance fails over");
-            } else if service.promoted.is_some() && options.instances.is_none() {
-                element.change("placement.instances is the present number of nodes");
+        // Only a number of instances has exclusive names, which fencing needs.
+        let is_counted = options.instances.is_some() || options.promoted.is_some();
+        scope.count = if is_counted { Count::Instances(instances) } else { Count::EveryMember };
+        scope.promoted = options.promoted.map(|count| count.min(instances));
+        let member =
+            element.children.iter().find_map(|child| self.read_resource(child, &scope, &["primitive", "group"]));
+        let resource = member.unwrap_or_default();
+        // A constraint that names a part of a clone applies to the whole.
+        for part in element.all("group").flat_map(|group| group.all("primitive")) {
+            let known = self.resources.get_mut(part.id.as_str());
+            if let Some(known) = known.filter(|known| known.services.iter().any(|own| resource.services.contains(own)))
+            {
+                known.clone_from(&resource);
             }
         }
+        let is_unit = |index: &usize| matches!(self.cluster.services[*index].kind, Kind::Systemd(_));
+        match options.promoted {
+            Some(_) if resource.services.len() > 1 => element.refuse("a group cannot be promoted as a whole"),
+            Some(_) if resource.services.iter().any(is_unit) => element.refuse("only a resource agent can be promoted"),
+            Some(_) => element.change(
+                "placement.instances for the present nodes; promoted.replication = \"asynchronous\", with the risk of \
+                 lost writes: as in Pacemaker, a failover promotes the best replica that is left",
+            ),
+            None if is_counted => element.take("placement.instances"),
+            None => element.change("placement.every_member: no instance fails over, so none gets its node fenced"),
+        }
+        self.cluster.role_count += options.promoted.map_or(0, |_| resource.services.len());
         let fault = options.fault.filter(|_| !resource.services.is_empty());
         (resource, fault)
     }
@@ -180,8 +191,14 @@ impl CloneOptions {
     fn read(element: &Element, meta: &mut Pairs) -> Self {
         let is_promotable = element.tag == "master" || meta.get("promotable").and_then(boolean) == Some(true);
         let mut to = Self { promoted: is_promotable.then_some(1), ..Self::default() };
-        // The present names come last, so that they win over the former ones.
-        for name in CONTAINER_KEYS.rsplit(' ').filter(|name| *name != "collocated") {
+        for (present, former) in [("promoted-max", "master-max"), ("promoted-node-max", "master-node-max")] {
+            if meta.get(present).is_some()
+                && let Some((_, pair)) = meta.remove(former)
+            {
+                pair.take_unused("no effect: the present name has precedence");
+            }
+        }
+        for name in CONTAINER_KEYS.split(' ').filter(|name| *name != "collocated") {
             let Some((value, pair)) = meta.remove(name) else { continue };
             match (name, boolean(value), value.trim().parse::<usize>().ok()) {
                 ("promotable", Some(_), _) => pair.take("promoted"),

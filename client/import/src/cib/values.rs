@@ -32,8 +32,15 @@ pub fn add_scores(left: i64, right: i64) -> i64 {
     }
 }
 
+/// Parses a version such as `1.10`. Zeros at its end make no difference.
+pub fn version(text: &str) -> Option<Vec<u64>> {
+    let mut parts: Vec<u64> = text.split('.').map(|part| part.parse().ok()).collect::<Option<_>>()?;
+    parts.truncate(parts.iter().rposition(|part| *part != 0).map_or(0, |last| last + 1));
+    Some(parts)
+}
+
 /// The role of a resource.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Role {
     Started,
     Stopped,

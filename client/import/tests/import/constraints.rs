@@ -146,13 +146,54 @@ fn rule_compares_versions() {
 }
 
 #[test]
-fn group_with_an_address_may_stop_after_the_demotion() {
-    let address = primitive("a", "").replace("Dummy", "IPaddr2");
-    let resources =
-        format!("<group id='g'>{address}{}</group><master id='m'>{}</master>", primitive("b", ""), primitive("p", ""));
-    let constraints = "<constraints><rsc_colocation rsc='g' with-rsc='m' with-rsc-role='Master' score='INFINITY'/>
-        <rsc_order first='m' first-action='demote' then='g' then-action='stop' symmetrical='false'/></constraints>";
-    assert_eq!(refusals(&cluster(&resources, constraints)), [""; 0]);
+fn stop_after_a_demotion_is_refused() {
+    let order = "<rsc_order first='m' first-action='demote' then='a' then-action='stop' symmetrical='false'/>";
+    assert_eq!(inactive(&constrained(order)), ["a", "p"]);
+}
+
+#[test]
+fn order_for_one_direction_needs_a_colocation() {
+    let order = "<rsc_order first='b' then='a' symmetrical='false'/>";
+    assert_eq!(inactive(&constrained(order)), ["a"]);
+    assert_eq!(refusals(&constrained(&(with("a", "b") + order))), [""; 0]);
+}
+
+#[test]
+fn optional_order_gives_way_to_a_clone_and_to_a_rival() {
+    let order = |then| format!("<rsc_order first='a' then='{then}' kind='Optional'/>");
+    let resources = format!("{}<clone id='proxy'>{}</clone>", primitive("a", ""), primitive("b", ""));
+    let constraints = order("proxy") + &with("a", "proxy") + &location("a", "n2", "50");
+    let import = cluster(&resources, &format!("<constraints>{constraints}</constraints>"));
+    assert_eq!(refusals(&import), [""; 0]);
+    assert_eq!(key(&import, "a.placement"), r#"{ failback = true, preferred = ["n2"], with = "b" }"#);
+    let import = constrained(&(order("b") + "<rsc_colocation rsc='a' with-rsc='b' score='-INFINITY'/>"));
+    assert_eq!([key(&import, "a.after"), key(&import, "b.after")], [r#"["b"]"#, ""]);
+}
+
+#[test]
+fn reversed_colocation_keeps_the_bans_of_the_partner() {
+    let import = constrained(&(with("a", "b") + "<rsc_order first='a' then='b'/>" + &location("b", "n1", "-INFINITY")));
+    assert_eq!(key(&import, "a.placement"), r#"{ only_preferred = true, preferred = ["n2", "n3"] }"#);
+}
+
+#[test]
+fn chain_that_would_take_nodes_from_a_service_is_refused() {
+    let import = constrained(&(with("a", "b") + &with("a", "c") + &location("c", "n1", "-INFINITY")));
+    assert_eq!(refusals(&import), ["rsc_colocation"]);
+}
+
+#[test]
+fn scores_of_colocated_services_add_up() {
+    let scores = location("a", "n1", "30") + &location("b", "n1", "30") + &location("b", "n2", "50");
+    assert_eq!(key(&constrained(&(scores + &with("a", "b"))), "b.placement.preferred"), r#"["n1", "n2"]"#);
+}
+
+#[test]
+fn ends_of_sequential_sets_stand_for_them() {
+    let sets = "<resource_set><resource_ref id='a'/></resource_set>
+        <resource_set><resource_ref id='b'/><resource_ref id='c'/></resource_set>";
+    let import = constrained(&format!("<rsc_colocation score='-INFINITY'>{sets}</rsc_colocation>"));
+    assert_eq!(key(&import, "a.placement.apart"), r#"["c"]"#);
 }
 
 #[test]

@@ -12,7 +12,10 @@ fn database_with_address_imports_completely() {
     let import = example();
     assert_eq!((refusals(&import), inactive(&import)), (vec![], vec![]));
     for (path, expected) in [
-        ("pg.promoted", r#"{ count = 1, promote_timeout = "30s" }"#),
+        (
+            "pg.promoted",
+            r#"{ count = 1, demote_timeout = "20s", promote_timeout = "30s", replication = "asynchronous" }"#,
+        ),
         ("pg.placement.instances", "3"),
         ("pg.health.interval", r#""15s""#),
         ("pg.start_timeout", r#""60s""#),
@@ -86,6 +89,36 @@ fn nodes_speak_tls_whatever_corosync_did() {
             assert_eq!(value(&import, "nodes/n2.toml", key), r#""cluster""#, "{line}");
         }
     }
+}
+
+#[test]
+fn node_without_an_id_is_found_by_its_address() {
+    for (flag, id) in [("no", 0xc000_0202_u32), ("yes", 0x4000_0202)] {
+        let totem = format!("clear_node_high_bit: {flag}");
+        let corosync = COROSYNC.replace("name: n2", "").replace("nodeid: 2", "").replace("version: 2", &totem);
+        let cib = CIB.replace("node id=\"2\"", &format!("node id=\"{id}\""));
+        let [corosync, cib] = [&corosync, &cib].map(|text| Some(Input { name: "", bytes: text.as_bytes() }));
+        let import = import(corosync, cib).unwrap();
+        assert_eq!((refusals(&import), key(&import, "files.placement.preferred")), (vec![], r#"["n2"]"#.into()));
+    }
+}
+
+#[test]
+fn node_keeps_its_place_and_its_quorum_as_long_as_in_corosync() {
+    for (lines, expected, outcome) in [
+        ("", "8030ms", "taken totem default token"),
+        ("token: 10000", "23430ms", "taken totem@token"),
+        ("token: 1000\ntoken_coefficient: 0\nconsensus: 4000", "5s", "taken totem@consensus"),
+        ("token: 30000", "60s", "changed totem@token"),
+        ("token: 60000", "60s", "refused totem@token"),
+    ] {
+        let import = from_corosync(COROSYNC.replace("token: 3000", lines)).unwrap();
+        for key in ["timing.detect_timeout", "quorum.lease"] {
+            assert_eq!(value(&import, "nodes/n1.toml", key), format!("{expected:?}"), "{lines}");
+        }
+        assert!(text(&import, "report.txt").contains(outcome), "{lines}");
+    }
+    assert_eq!(value(&from_cib(CIB).unwrap(), "nodes/n1.toml", "quorum.lease"), r#""8030ms""#);
 }
 
 #[test]

@@ -35,10 +35,23 @@ fn devices_without_topology_are_alternatives() {
 
 #[test]
 fn device_without_a_distinct_call_for_each_node_is_refused() {
-    for parameters in ["ip=a", "pcmk_host_map=n1:1;n2:1", "pcmk_host_list=n1,n2 plug=1", "pcmk_host_map=n1:1,2"] {
+    for parameters in [
+        "ip=a",
+        "pcmk_host_map=n1:1;n2:1",
+        "pcmk_host_list=n1,n2 plug=1",
+        "pcmk_host_map=n1:1,2;n2:2,3",
+        "pcmk_host_map=n1:1,n2:2",
+    ] {
         let import = cluster(&device("a", parameters), "");
         assert_eq!((refusals(&import), inactive(&import)), (vec!["primitive[a]"], vec!["a"]), "{parameters}");
     }
+}
+
+#[test]
+fn node_can_have_several_plugs() {
+    let import = cluster(&device("a", "pcmk_host_list=N3 pcmk_host_map=n1:1,2;n2:3 port=dynamic"), "");
+    assert_eq!(refusals(&import), [""; 0]);
+    assert_eq!(value(&import, "fencing.toml", "fencing.a.plugs"), r#"{ n1 = "1,2", n2 = "3", n3 = "n3" }"#);
 }
 
 #[test]

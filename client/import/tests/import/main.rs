@@ -3,10 +3,12 @@
 #![allow(clippy::unwrap_used)]
 
 mod constraints;
+mod defaults;
 mod example;
 mod fencing;
 mod inputs;
 mod resources;
+mod risks;
 
 use quorate_import::{Error, Import, Input, import};
 use toml::{Table, Value};
@@ -37,6 +39,11 @@ fn primitive(id: &str, content: &str) -> String {
 fn set(tag: &str, pairs: &str) -> String {
     let pair = |(name, value)| format!("<nvpair name='{name}' value='{value}'/>");
     format!("<{tag}>{}</{tag}>", pairs.split(' ').filter_map(|pair| pair.split_once('=')).map(pair).collect::<String>())
+}
+
+/// Returns the section with these cluster properties.
+fn properties(pairs: &str) -> String {
+    format!("<crm_config>{}</crm_config>", set("cluster_property_set", pairs))
 }
 
 fn text<'a>(import: &'a Import, path: &str) -> &'a str {

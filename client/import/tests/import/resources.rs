@@ -14,6 +14,39 @@ fn mapped_names_do_not_collide() {
 }
 
 #[test]
+fn resource_agent_sees_its_old_name_or_is_refused() {
+    let resources =
+        format!("{}{}<master id='m'>{}</master>", primitive("p_lun1", ""), primitive("a", ""), primitive("p_db", ""));
+    let import = cluster(&resources, "");
+    assert_eq!([key(&import, "p-lun1.resource_name"), key(&import, "a.resource_name")], [r#""p_lun1""#, ""]);
+    assert_eq!(inactive(&import), ["p-db"]);
+}
+
+#[test]
+fn parameter_with_the_old_name_of_a_node_is_refused() {
+    let resource = |id, nodes| primitive(id, &set("instance_attributes", &format!("nodes={nodes}")));
+    let resources = resource("a", "n2,DB_1")
+        + &resource("b", "n2,DB_10")
+        + &format!("<master id='m'>{}</master>", primitive("c", ""));
+    let nodes = "<nodes><node id='1' uname='DB_1'/><node id='2' uname='n2'/></nodes>";
+    let import = from_cib(format!("<configuration>{nodes}<resources>{resources}</resources></configuration>"));
+    assert_eq!(inactive(&import.unwrap()), ["a", "c"]);
+}
+
+#[test]
+fn depth_of_a_monitor_has_no_effect() {
+    let op = format!("<op name='monitor' interval='10' depth='0'>{}</op>", set("instance_attributes", "depth=0"));
+    let import = cluster(&primitive("a", &format!("<operations>{op}</operations>")), "");
+    assert_eq!((refusals(&import), key(&import, "a.ocf.parameters")), (vec![], String::new()));
+}
+
+#[test]
+fn only_monitor_cannot_be_disabled() {
+    let resource = primitive("a", "<operations><op name='monitor' interval='10' enabled='false'/></operations>");
+    assert_eq!(inactive(&cluster(&resource, "")), ["a"]);
+}
+
+#[test]
 fn own_values_come_before_template_and_defaults() {
     let meta = |pairs| set("meta_attributes", pairs);
     let resources = format!(
@@ -66,7 +99,7 @@ fn clones_become_instances() {
     };
     assert_eq!(key(&clone("clone", ""), "a.placement"), "{ every_member = true }");
     assert_eq!(key(&clone("clone", "clone-max=2"), "a.placement"), "{ instances = 2 }");
-    assert_eq!(key(&clone("master", "master-max=2"), "a.promoted"), "{ count = 2 }");
+    assert_eq!(key(&clone("master", "master-max=2"), "a.promoted.count"), "2");
     for pairs in ["globally-unique=true", "clone-node-max=2", "clone-max=0", "notify=true", "odd=1"] {
         assert_eq!(inactive(&clone("clone", pairs)), ["a"], "{pairs}");
     }
@@ -128,31 +161,30 @@ fn started_member_overrides_a_default_and_conflicts_with_its_stopped_group() {
     let group = |own: &str, member: &str| format!("<group id='g'>{own}{}</group>", primitive("a", member));
     let import = cluster(&group("", &started), &format!("<rsc_defaults>{stopped}</rsc_defaults>"));
     assert_eq!(inactive(&import), [""; 0]);
-    for (member, count) in [(started.as_str(), 1), ("", 0)] {
+    for member in [started.as_str(), ""] {
         let import = cluster(&group(&stopped, member), "");
-        assert_eq!((refusals(&import).len(), inactive(&import)), (count, vec!["a"]));
+        assert_eq!((refusals(&import).len(), inactive(&import)), (1, vec!["a"]));
     }
 }
 
 #[test]
-fn hint_for_a_node_attribute_has_the_new_name_of_its_service() {
-    let (attributes, resource) =
-        (set("instance_attributes", "p_db_master_IP=a lag-p_db=b rack=c"), primitive("p_db", ""));
+fn hint_for_a_node_attribute_has_the_name_that_its_agent_sees() {
+    let attributes = set("instance_attributes", "p_db_master_IP=a lag-p_db=b p_ip_state=c");
+    let resource = format!("<master id='m'>{}</master>{}", primitive("p_db", ""), primitive("p_ip", ""));
     let nodes = format!("<nodes><node id='1' uname='n1'>{attributes}</node></nodes>");
     let import =
         from_cib(format!("<cib><configuration>{nodes}<resources>{resource}</resources></configuration></cib>"));
     let report = text(import.as_ref().unwrap(), "report.txt");
-    for name in ["p-db_master_IP", "lag-p-db", "rack"] {
+    for name in ["p-db_master_IP", "lag-p-db", "p_ip_state"] {
         assert!(report.contains(&format!("`quorate attribute set {name} VALUE --node n1`")), "{report}");
     }
 }
 
 #[test]
 fn primary_that_a_resource_agent_has_recorded_is_refused() {
-    let properties = set("cluster_property_set", "stonith-enabled=false p_redis_REPL_INFO=n1");
-    let import = cluster(&primitive("p_redis", ""), &format!("<crm_config>{properties}</crm_config>"));
+    let import = cluster(&primitive("p_redis", ""), &properties("stonith-enabled=false p_redis_REPL_INFO=n1"));
     let refused = refusals(&import);
     assert!(matches!(refused[..], [part] if part.contains("p_redis_REPL_INFO")), "{refused:?}");
     let report = text(&import, "report.txt");
-    assert!(report.contains("`quorate attribute set p-redis_REPL_INFO VALUE`"), "{report}");
+    assert!(report.contains("`quorate attribute set p_redis_REPL_INFO VALUE`"), "{report}");
 }
