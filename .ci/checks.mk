@@ -48,6 +48,7 @@ GROUP_fencing := machines-fencing
 GROUP_roles := machines-roles role-sequences
 GROUP_postgres := databases-postgres
 GROUP_mariadb-redis := databases-mariadb databases-redis
+GROUP_import := import
 GROUP_sites := tests-sites
 GROUP_sdks := package-java '-j4 $(addprefix package-,$(filter-out java,$(SDKS))) conformance-rust $(SDKS:%=conformance-%) browser' protoc install
 GROUP_docs := rustdoc pages monitoring
@@ -191,9 +192,10 @@ protoc:
 scripts: venv
 	needs python cargo-deny
 	PATH=$(VENV)/bin:$$PATH
-	ruff check --quiet --config sdk-bindings/python/pyproject.toml --ignore T201 tests/benchmark/clients/python tests/etcd/programs{,/check} tests/examples/postgres tests/kubernetes tests/machines tests/monitoring tests/pages $(RELEASE)
+	ruff check --quiet --config sdk-bindings/python/pyproject.toml --ignore T201 tests/benchmark/clients/python tests/etcd/programs{,/check} tests/examples/postgres tests/import{,/check} tests/kubernetes tests/machines tests/monitoring tests/pages $(RELEASE)
 	(cd tests/etcd/programs && mypy --strict check *.py)
 	(cd tests/benchmark/clients/python && MYPYPATH=$(abspath sdk-bindings/python/src) mypy --strict --follow-imports=silent driver.py)
+	(cd tests/import && mypy --strict check *.py)
 	(cd tests/kubernetes && mypy --strict check *.py)
 	(cd tests/examples/postgres && mypy --strict *.py)
 	(cd tests/machines && mypy --strict *.py)
@@ -384,6 +386,10 @@ monitoring: programs
 	needs python prometheus
 	tests/monitoring/check $(BIN)
 	tests/monitoring/discovery.py $(BIN)
+
+import: programs
+	needs python pacemaker resource-agents stateful
+	$(WITH_CLUSTER) tests/import/check $(BIN) $(ARGS)
 
 install: programs
 	needs history python node go java

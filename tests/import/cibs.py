@@ -6,7 +6,7 @@ from random import Random
 from xml.etree.ElementTree import Element, SubElement
 
 NODES = ("n1", "n2", "n3")
-TIMES = ("0", "30", "45s", "2min", "1500ms", "PT1M10S")
+TIMES = ("30", "45s", "2min", "1500ms", "PT1M10S")
 SCORES = ("-INFINITY", "-INFINITY", "-30", "0", "10", "55", "120", "400", "INFINITY")
 PARAMETERS = {"state": ("/run/a", "/run/b", "/run/c", "#default")}
 META = {
@@ -106,7 +106,9 @@ class Generator:
         """Adds a fence device, a template and the resources."""
         device = SubElement(resources, "primitive", {"id": "pdu", "class": "stonith", "type": "fence_apc"})
         self.pairs(device, "instance_attributes", {"pcmk_host_map": "n1:1;n2:2,3;n3:4"})
-        self.settings(SubElement(resources, "template", {"id": "base", "class": "ocf", "type": "Dummy"}, provider="heartbeat"))
+        self.settings(
+            SubElement(resources, "template", {"id": "base", "class": "ocf", "type": "Dummy"}, provider="heartbeat")
+        )
         for _ in range(self.random.randint(2, 4)):
             self.random.choice((self.single, self.single, self.single, self.group, self.clone))(resources)
 

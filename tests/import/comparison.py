@@ -75,9 +75,13 @@ class Comparison:
         # A promoted instance runs only the monitors for its role.
         if imported.get(resource, "promoted") is None:
             longest = max(int(values["CRM_meta_timeout"]) for values in monitors)
-            yield from differ(f"monitor_timeout of {resource}", longest, milliseconds(imported.get(resource, "monitor_timeout")))
+            yield from differ(
+                f"monitor_timeout of {resource}", longest, milliseconds(imported.get(resource, "monitor_timeout"))
+            )
             interval = imported.get(resource, "health.interval")
-            yield from differ(f"the interval of {resource}", min(intervals, default=None), interval and milliseconds(interval))
+            yield from differ(
+                f"the interval of {resource}", min(intervals, default=None), interval and milliseconds(interval)
+            )
 
     def order(self, resource: str, start: Transition) -> Iterator[str]:
         """Checks that a service starts after all that it starts after in Pacemaker."""
@@ -95,7 +99,10 @@ class Comparison:
 
     def failures(self, resource: str) -> Iterator[str]:
         """Compares after how many failures a service moves, and when they are forgotten."""
-        threshold, tries = self.pacemaker.meta(resource, "migration-threshold"), self.imported.get(resource, "restart.tries")
+        threshold, tries = (
+            self.pacemaker.meta(resource, "migration-threshold"),
+            self.imported.get(resource, "restart.tries"),
+        )
         expected = None if threshold in (None, "0", "INFINITY") else threshold
         yield from differ(f"the threshold of {resource}", expected, None if tries in (None, 1000) else str(tries + 1))
         if expected:

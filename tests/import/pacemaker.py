@@ -85,7 +85,7 @@ class Pacemaker:
         cib.attrib.update({"have-quorum": "1", "dc-uuid": str(NODES.index(min(online)) + 1)})
         status, roles = SubElement(cib, "status"), cib.findall(".//primitive[@type='Stateful']")
         for number, node in enumerate(NODES, 1):
-            state = SubElement(status, "node_state", id=str(number), uname=node, **membership(node in online))
+            state = SubElement(status, "node_state", membership(node in online), id=str(number), uname=node)
             scores = SubElement(SubElement(state, "transient_attributes", id=str(number)), "instance_attributes", id=node)
             for name in (role.attrib["id"] for role in roles):
                 score = "5" if node in only.get(f"{name}:promoted", NODES) else "-INFINITY"

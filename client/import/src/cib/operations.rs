@@ -167,8 +167,7 @@ fn read_intervals(calls: &[Call]) -> Option<Duration> {
 
 fn read_timeout(setting: Option<(&str, &Mark)>) -> Duration {
     let Some((value, mark)) = setting else { return DEFAULT_TIMEOUT };
-    let time = duration(value).map(|time| if time.is_zero() { DEFAULT_TIMEOUT } else { time });
-    let time = time.filter(|time| (MIN_TIME..=MAX_TIME).contains(time));
+    let time = duration(value).filter(|time| (MIN_TIME..=MAX_TIME).contains(time));
     time.map_or_else(|| refuse_value(mark), |_| mark.take("the time limit of the action"));
     time.unwrap_or(DEFAULT_TIMEOUT)
 }
