@@ -215,15 +215,7 @@ final class Place {
     /** The user gets the result of the first attempt. Without a definite answer, the release continues. */
     private void depart(
             Executor context, Optional<Token> token, CompletableFuture<Void> left, CompletableFuture<Void> result) {
-        depart(context, departure.apply(token), token, left, result);
-    }
-
-    private <R> void depart(
-            Executor context,
-            Request<R> request,
-            Optional<Token> token,
-            CompletableFuture<Void> left,
-            CompletableFuture<Void> result) {
+        Request<?> request = departure.apply(token);
         pool.ask(Pool.inContext(context, request)).whenComplete((answer, error) -> {
             if (error == null || error instanceof Closed || (isFinal(error) && !(error instanceof RequestForgotten))) {
                 left.complete(null);
