@@ -102,13 +102,18 @@ pub(super) async fn authenticate(gate: &Gate, headers: &HeaderMap, extensions: &
     let (mut auth, mut key, mut is_service) = (without_faults(credentials), None, false);
     match bearer_token(headers) {
         None => {}
-        // Only the agent on a service's node knows the service's key. Other agents use the caller's remaining
-        // credentials.
+        // Only the agent on a service's node knows the service's key, and only while the instance runs. A process with an
+        // unknown key is a service all the same, so it never gets the rights of its user.
         Some(key) if key.starts_with(keys::SERVICE_PREFIX) => {
-            if let Some(service) = gate.options.service_keys.credential(key).filter(|_| is_local) {
-                let Credentials { shows, is_owner, .. } = Arc::make_mut(&mut auth.credentials);
-                shows.insert(shows.iter().take_while(|auth| !auth.starts_with("os:")).count(), service);
-                (is_service, *is_owner) = (true, false);
+            let Credentials { shows, is_owner, is_in_group, .. } = Arc::make_mut(&mut auth.credentials);
+            let service = gate.options.service_keys.credential(key).filter(|_| is_local);
+            (is_service, *is_owner) = (service.is_some(), false);
+            match service {
+                Some(service) => shows.insert(shows.iter().take_while(|auth| !auth.starts_with("os:")).count(), service),
+                None => {
+                    shows.retain(|auth| !auth.starts_with("os:"));
+                    *is_in_group = false;
+                }
             }
         }
         Some(key) if !key.starts_with(keys::ACCOUNT_PREFIX) => auth.has_other_token = true,
@@ -218,5 +223,20 @@ mod tests {
         };
         assert_eq!(from([192, 0, 2, 1], "qk.1.2").await, (Some(KeyError::PlainText), 0));
         assert_eq!([from([192, 0, 2, 1], "qs.1").await, from([127, 0, 0, 1], "qs.1").await], [(None, 0), (None, 1)]);
+    }
+
+    #[tokio::test]
+    async fn key_of_an_ended_service_does_not_give_the_rights_of_its_user() {
+        let gate = Gate::new(FakeDriver::new(1).handle.clone(), GateOptions::default(), Metrics::new("", "", ""));
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let client = std::net::TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        let (remote, local) = (client.local_addr().unwrap(), client.peer_addr().unwrap());
+        let mut from = Extensions::new();
+        from.insert(BrowserCaller { remote, local, is_tls: false, is_change: false });
+        assert!(authenticate(&gate, &HeaderMap::new(), &from).await.credentials.is_owner);
+
+        let headers = [(AUTHORIZATION, "Bearer qs.1".parse().unwrap())].into_iter().collect();
+        let shown = authenticate(&gate, &headers, &from).await.credentials;
+        assert_eq!((shown.is_owner, shown.shows.len()), (false, 0));
     }
 }
