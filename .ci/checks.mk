@@ -109,7 +109,7 @@ programs:
 	ln -f $(TARGET)/debug/quorate{,d,-conformance,-conformance-rust,-sim} $(BIN)
 	ln -f $(TARGET)/debug/examples/watch_members $(BIN)/examples
 
-NEEDS_pages := root node python go curl jq openssl redis
+NEEDS_pages := root node python go curl jq openssl redis postgresql paf resource-agents
 NEEDS_machines := root python curl jq openssl systemctl dbus fence-agents resource-agents postgresql stateful nftables
 NEEDS_databases := root python jq resource-agents postgresql paf redis mariadb nftables
 

@@ -90,7 +90,7 @@ fencing_test_status_reports_a_manual_failover_after_the_return_of_the_node() {
   power n3 on
   await has_members 3
   await says 'quorate free _quorate/services/db/0' q status
-  exits 0 'confirms the manual failover of db/0' q free --all-reserved --yes
+  exits 0 'confirms the manual failover of db/0' q free --all-reserved --yes --confirm-manual-failover
   await runs_on db n
 }
 
@@ -104,7 +104,7 @@ fencing_test_status_reports_a_manual_failover_that_the_definition_has_lost_since
   q service apply - --yes <<<"services.db = { $(daemon db) }"
   await is '[.recovery.instances[].version] == [2]' recovery
   await says 'quorate free _quorate/services/db/0' q status
-  q free --all-reserved --yes
+  q free --all-reserved --yes --confirm-manual-failover
   await runs_on db n
 }
 

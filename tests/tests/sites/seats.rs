@@ -34,7 +34,7 @@ async fn h3_former_voter_steps_down_on_meeting_its_successor() {
     sites.site_mut("berlin").agent_mut("n1").sigkill();
     force_new_cluster(&sites, "paris", &paris).await;
     paris.wait_for_output(&["--at", LEVEL, "service", "why", "shop"], " free ").await;
-    paris.stdout(&["--at", LEVEL, "free", "--all-reserved", "--yes"]).await;
+    paris.stdout(&["--at", LEVEL, "free", "--all-reserved", "--yes", "--confirm-manual-failover"]).await;
     shop.wait_for_run_in("paris").await;
 
     sites.site_mut("berlin").agent_mut("n1").restart();

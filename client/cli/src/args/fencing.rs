@@ -5,8 +5,9 @@ use std::path::PathBuf;
 use clap::Subcommand;
 
 pub const FENCE_EXAMPLES: &str = "\
-A service with fencing = \"required\" starts elsewhere only when there is proof that it has ended on
-the lost node: from a fence device, a watchdog, the node itself, or an operator.
+A service with fencing starts elsewhere only when there is proof that it has ended on the lost node:
+from a fence device, a watchdog, the node itself, or an operator. Resource agents, units and
+promoted roles have fencing by default.
 
 Examples:
   quorate fence apply fencing.toml
@@ -16,8 +17,15 @@ Examples:
 const APPLY_EXAMPLES: &str = "\
 The files replace all devices. A file with only the line [fencing] removes all.
 
+Most servers have a watchdog: `wdctl` shows it. Fence agents are in the package fence-agents, for
+IPMI, Redfish, power switches and hypervisors. Fence a virtual machine through its hypervisor.
+
+  [fencing.watchdog]
+  watchdog = \"/dev/watchdog\"
+  nodes = [\"n1\", \"n2\"]
+
   [fencing.ipmi-n3]
-  agent = \"fence_ipmilan\"                       # or watchdog = \"/dev/watchdog\"
+  agent = \"fence_ipmilan\"
   nodes = [\"n3\"]                                # several need plugs = { n2 = \"2\", n3 = \"3\" }
   parameters = { ip = \"10.0.9.3\" }              # timeout, power_on
   secrets = { password = \"/etc/quorate/ipmi\" }

@@ -36,8 +36,8 @@ impl core::fmt::Display for FailoverWait {
             Self::Proof => "the fence device or the watchdog of its lost node",
             Self::ProofOfSite => "the return of a lost site with its ticket, or `quorate --at CLUSTER fence confirm SITE`",
             Self::LastPrimary => {
-                "the data of its last primary, or `quorate service switchover --force`. To fail over without it, set \
-                 promoted.replication"
+                "the data of its last primary, or `quorate service switchover NAME --force`. To fail over without \
+                 it, set promoted.replication"
             }
         })
     }
