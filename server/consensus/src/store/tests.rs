@@ -84,14 +84,14 @@ async fn writer_of_stale_era_is_refused() {
     let replica = Arc::new(Replica::new(Counter(0)));
     let (old, old_era) = (disk.new_writer(), replica.new_era());
     old.run(|disk, era| disk.save_snapshot(era, &SnapshotMeta::default(), <_>::default(), b"old")).await.unwrap();
-    replica.restore(old_era, &SnapshotMeta::default(), &7_u64.to_le_bytes()).unwrap();
+    replica.restore(old_era, &SnapshotMeta::default(), <_>::default(), &7_u64.to_le_bytes()).unwrap();
     let (new, new_era) = (disk.new_writer(), replica.new_era());
     old.run(|disk, era| disk.save_snapshot(era, &SnapshotMeta::default(), <_>::default(), b"late")).await.unwrap_err();
-    replica.restore(old_era, &SnapshotMeta::default(), &8_u64.to_le_bytes()).unwrap_err();
+    replica.restore(old_era, &SnapshotMeta::default(), <_>::default(), &8_u64.to_le_bytes()).unwrap_err();
     assert_eq!(disk.snapshot().unwrap().unwrap().snapshot, b"old");
     assert_eq!(replica.read(|counter| counter.0), 7);
     new.run(|disk, era| disk.save_snapshot(era, &SnapshotMeta::default(), <_>::default(), b"new")).await.unwrap();
-    replica.restore(new_era, &SnapshotMeta::default(), &9_u64.to_le_bytes()).unwrap();
+    replica.restore(new_era, &SnapshotMeta::default(), <_>::default(), &9_u64.to_le_bytes()).unwrap();
     assert_eq!((disk.failure(), replica.read(|counter| counter.0)), (None, 9));
 }
 
