@@ -29,7 +29,10 @@ async fn invalid_messages_cause_no_failure() {
             _ => corrupt_body(sample, &mut seed),
         };
         let (from, to) = (1 + seed.below(4) as u8, 1 + seed.below(3) as u8);
-        cluster.nodes[&to].deliver(id(from), message);
+        // A leader whose intact message has other entries than before does contradict its followers.
+        if from != 1 || !is_forged(&message, sample) {
+            cluster.nodes[&to].deliver(id(from), message);
+        }
         if round % 50 == 0 {
             tokio::task::yield_now().await;
         }
@@ -46,6 +49,12 @@ async fn invalid_messages_cause_no_failure() {
     for number in 1..=3 {
         assert_eq!(cluster.network.events(number).failure, None);
     }
+}
+
+/// Whether a message has another checksum than its sample, and a well-formed body.
+fn is_forged(message: &[u8], sample: &[u8]) -> bool {
+    let is_well_formed = |body| rmp_serde::from_slice::<serde::de::IgnoredAny>(body).is_ok();
+    message.get(30..).is_some_and(is_well_formed) && message[26..30] != sample[26..30]
 }
 
 /// Returns a message with a corrupted body and a valid checksum.
