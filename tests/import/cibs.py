@@ -6,9 +6,9 @@ from random import Random
 from xml.etree.ElementTree import Element, SubElement
 
 NODES = ("n1", "n2", "n3")
-TIMES = ("30", "45s", "2min", "1500ms", "PT1M10S")
+TIMES = ("30", "45s", "2min", "1500ms")
 SCORES = ("-INFINITY", "-INFINITY", "-30", "0", "10", "55", "120", "400", "INFINITY")
-PARAMETERS = {"state": ("/run/a", "/run/b", "/run/c", "#default")}
+PARAMETERS = {"state": ("/run/a", "/run/b", "/run/c")}
 META = {
     "resource-stickiness": ("0", "1", "40", "100", "INFINITY"),
     "migration-threshold": ("1", "3", "7", "0", "INFINITY"),
@@ -128,14 +128,14 @@ class Generator:
         self.sets(element, "instance_attributes", PARAMETERS, 0.8)
         self.sets(element, "meta_attributes", META)
         operations = SubElement(element, "operations")
-        monitors = [("monitor", interval) for interval in ("0", "10s", "1min")]
+        monitors = [("monitor", interval) for interval in ("0", "10s", "1min", "PT30S")]
         for name, interval in [(action, "0") for action in actions] + monitors:
             if self.chance(0.4):
                 op = self.add(operations, "op", name=name, interval=interval)
                 if self.chance(0.6):
                     op.set("timeout", self.random.choice(TIMES))
-                if name != "monitor":
-                    self.sets(op, "meta_attributes", {"timeout": TIMES})
+                if name != "monitor" and self.chance(0.5):
+                    self.pairs(op, "meta_attributes", {"timeout": self.random.choice(TIMES)})
                     op.attrib.update({"enabled": "false"} if self.chance(0.1) else {})
 
     def container(self, parent: Element, tag: str) -> Element:

@@ -18,6 +18,10 @@ Placement = Mapping[str, Collection[str]]
 """The nodes of each resource, and of each role under the name `RESOURCE:promoted`."""
 
 
+class Deadlock(Exception):
+    """Pacemaker cannot start the cluster, because its orders form a circle."""
+
+
 def version() -> str:
     """Returns the installed version."""
     return subprocess.run(["crm_simulate", "--version"], check=True, capture_output=True, text=True).stdout.split()[1]
@@ -117,7 +121,11 @@ class Pacemaker:
         source, graph = self.folder / "input.xml", self.folder / "graph.xml"
         source.write_bytes(ElementTree.tostring(cib))
         command = ["crm_simulate", "--quiet", f"--xml-file={source}", f"--save-graph={graph}", *options]
-        subprocess.run(command, check=True, capture_output=True, env=os.environ | {"CIB_shadow_dir": str(self.folder)})
+        environment = os.environ | {"CIB_shadow_dir": str(self.folder)}
+        result = subprocess.run(command, check=False, capture_output=True, env=environment)
+        if b"An invalid transition was produced" in result.stderr:
+            raise Deadlock
+        result.check_returncode()
         return Transition(ElementTree.parse(graph).getroot())
 
     def meta(self, resource: str, name: str) -> str | None:

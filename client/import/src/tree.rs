@@ -28,6 +28,12 @@ impl Mark {
         self.set(Outcome::Changed, reason.into());
     }
 
+    /// Marks a change that matters more than an earlier one.
+    pub fn change_instead(&self, reason: &'static str) {
+        self.0.borrow_mut().take_if(|(old, _)| *old == Outcome::Changed);
+        self.change(reason);
+    }
+
     pub fn refuse(&self, reason: impl Into<Reason>) {
         self.set(Outcome::Refused, reason.into());
     }

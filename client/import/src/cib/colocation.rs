@@ -10,6 +10,7 @@ use crate::model::{Count, Target};
 use crate::tree::Element;
 
 const ALSO_REQUIRES: &str = "placement.with and requires: the service starts after the other one, and restarts with it";
+const REVERSED: &str = "placement.with in the other direction, which agrees with the other constraints";
 
 /// A resource, and whether its promoted role is meant.
 type Side<'r> = (&'r Resource, bool);
@@ -129,11 +130,14 @@ impl<'a> Converter<'a> {
             (self.root(service), if target.is_role { target } else { self.root(target.service) });
         if self.chain(service).contains(&target) || own_root == other_root && self.is_on_one_node(own_root) {
             element.take("other links put the services on one node");
+            if self.runs_with(target.service, service) {
+                element.change_instead(REVERSED);
+            }
             return Ok(());
         }
         if self.try_link(own_root, target, element) {
             if own_root.service != service {
-                element.change("placement.with of an earlier service, since each service has only one");
+                element.change_instead("placement.with of an earlier service, since each service has only one");
             } else if !self.cluster.services[service].requires.contains(&target) {
                 element.change(ALSO_REQUIRES);
             }
@@ -144,7 +148,7 @@ impl<'a> Converter<'a> {
         if is_reversible
             && [Target::service(service), own_root].into_iter().any(|to| self.try_link(other_root, to, element))
         {
-            element.change("placement.with in the other direction, which agrees with the other constraints");
+            element.change_instead(REVERSED);
             return Ok(());
         }
         Err("a service runs with only one other, and starts after it")
@@ -186,7 +190,7 @@ impl<'a> Converter<'a> {
         chain.iter().copied().take_while(|link| self.is_on_one_node(*link)).last().unwrap_or(chain[0])
     }
 
-    fn is_on_one_node(&self, target: Target) -> bool {
+    pub(super) fn is_on_one_node(&self, target: Target) -> bool {
         let service = &self.cluster.services[target.service];
         if target.is_role {
             service.promoted == Some(1)

@@ -64,7 +64,7 @@ impl<'a> Converter<'a> {
                 timeout if follows_monitor => timeout.into_iter().for_each(|(_, mark)| mark.take_unused(OVERRIDDEN)),
                 timeout => timeouts.push((call.action, read_timeout(timeout), timeout.map(|(_, mark)| mark))),
             }
-            read_settings(call.action, &settings, to);
+            read_settings(call, &settings, to);
             read_parameters(call.action, &parameters, to);
             fault = fault.or_else(|| meta.refusal()).or_else(|| parameters.refusal());
         }
@@ -114,11 +114,14 @@ fn calls<'a>(operations: &[&'a Element], has_role: bool) -> Vec<Call<'a>> {
                 op.change_all("not needed: Quorate never calls this action");
             }
             (None, _) => op.refuse("Quorate has no such action"),
+            _ if op.all("meta_attributes").count() > 1 => {
+                op.refuse("versions of Pacemaker differ in which of its sets of meta attributes wins: keep one");
+            }
             (Some(_), None) => op.refuse("the interval is invalid"),
             (Some(_), Some(interval)) if name != "monitor" && !interval.is_zero() => op.refuse("only monitor recurs"),
-            (Some(_), Some(interval)) if op.peek("enabled").and_then(boolean) == Some(false) => {
+            (Some(_), Some(interval)) if !interval.is_zero() && op.peek("enabled").and_then(boolean) == Some(false) => {
                 op.change_all("not needed: the operation is disabled");
-                disabled.extend((!interval.is_zero()).then_some(op));
+                disabled.push(op);
             }
             _ if op.peek("role").and_then(role) == Some(Role::Stopped) => {
                 op.change_all("other nodes probe the resource only when their agent starts");
@@ -167,7 +170,8 @@ fn read_intervals(calls: &[Call]) -> Option<Duration> {
 
 fn read_timeout(setting: Option<(&str, &Mark)>) -> Duration {
     let Some((value, mark)) = setting else { return DEFAULT_TIMEOUT };
-    let time = duration(value).filter(|time| (MIN_TIME..=MAX_TIME).contains(time));
+    // Pacemaker reads ISO 8601 in intervals, but ignores it here.
+    let time = duration(value).filter(|time| (MIN_TIME..=MAX_TIME).contains(time) && !value.contains(['P', 'p']));
     time.map_or_else(|| refuse_value(mark), |_| mark.take("the time limit of the action"));
     time.unwrap_or(DEFAULT_TIMEOUT)
 }
@@ -185,7 +189,8 @@ fn set_timeouts(timeouts: &[(&'static str, Duration, Option<&Mark>)], to: &mut S
     }
 }
 
-fn read_settings(action: &str, settings: &Settings, to: &mut Service) {
+fn read_settings(call: Call, settings: &Settings, to: &mut Service) {
+    let action = call.action;
     for (&name, &(value, mark)) in settings {
         match name {
             "name" | "interval" => mark.take_unused("no effect: only an operation itself sets this"),
@@ -193,6 +198,7 @@ fn read_settings(action: &str, settings: &Settings, to: &mut Service) {
             "start-delay" | "interval-origin" if action == "monitor" => mark.change("monitor begins after the start"),
             "role" => mark.change("one monitor checks all roles"),
             "enabled" if boolean(value) == Some(true) => mark.take("Quorate does the same"),
+            "enabled" if call.interval.is_zero() => mark.take("no effect: only a monitor that recurs can be disabled"),
             "record-pending" | "description" => mark.change("not needed: it only affects the display"),
             "depth" => mark.change(DEPTH),
             "on-fail" => read_failure_policy(action, value, mark, to),

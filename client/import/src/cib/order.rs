@@ -66,8 +66,11 @@ impl<'a> Converter<'a> {
         }
         match (first.1, then.1) {
             ("start" | "promote", "start") => self.start_after(then.0, first.0, first.1 == "promote", order),
-            // The reverse of an order of stops is one of starts.
-            ("stop", "stop" | "demote") => self.start_after(first.0, then.0, then.1 == "demote", order),
+            // The reverse of an order of stops is one of starts, but Pacemaker does not make a requirement of that.
+            ("stop", "stop" | "demote") => {
+                order.element.change("the order holds for stops, and in reverse for starts");
+                self.start_after(first.0, then.0, then.1 == "demote", Order { is_symmetrical: false, ..order })
+            }
             ("demote", "stop") => Err(ENDS_BEFORE_DEMOTION),
             (_, "promote") if self.cluster.services[then.0.services[0]].promoted.is_none() => {
                 Err("the later resource has no role to promote: set then-action, whose default is first-action")
@@ -117,8 +120,9 @@ impl<'a> Converter<'a> {
     pub(super) fn finish_orders(&mut self) {
         for Link { service, target, constraint } in std::mem::take(&mut self.advice) {
             if self.depends_on(target.service, service) {
-                constraint
-                    .change("the order is only advice, and other constraints start the services in the opposite one");
+                constraint.change_instead(
+                    "the order is only advice, and other constraints start the services in the opposite one",
+                );
             } else if let Err(reason) = add(&mut self.cluster.services[service].after, target) {
                 constraint.refuse(reason);
             }
@@ -131,7 +135,7 @@ impl<'a> Converter<'a> {
             };
             if !is_tied {
                 constraint
-                    .refuse("a service that waits for another one also stops with it, which only a colocation implies");
+                    .refuse("a service would start and run only while the other one does, which needs a colocation");
             }
         }
     }

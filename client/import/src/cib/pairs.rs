@@ -119,8 +119,10 @@ impl<'a> Converter<'a> {
             };
             let pair = Some(child).filter(|child| child.tag == "nvpair").and_then(|child| self.resolve(child));
             match pair.filter(is_plain).and_then(|pair| Some((child.read("name").or(pair.read("name"))?, pair))) {
-                Some((_, pair)) if pair.read("value").is_none_or(|value| value == "#default") => {
-                    pair.take_unused("no effect: it sets no value");
+                Some((_, pair)) if pair.read("value").is_none() => pair.take_unused("no effect: it sets no value"),
+                Some((_, pair)) if value(pair) == "#default" => {
+                    pair.refuse("versions of Pacemaker differ in what #default overrides: remove the pair");
+                    to.fault = Some(refused(pair));
                 }
                 Some((_, pair)) if applies == Some(false) => pair.take_unused("no effect: its rule matches nothing"),
                 Some((name, pair)) => to.add(name, pair),

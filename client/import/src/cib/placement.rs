@@ -70,7 +70,9 @@ impl Converter<'_> {
         let mut totals = vec![BTreeMap::<usize, i64>::new(); self.cluster.services.len()];
         let mut stickiness = vec![0; totals.len()];
         for (index, service) in self.cluster.services.iter().enumerate() {
-            let root = self.root(index);
+            // A clone that follows a single instance has no choice either.
+            let chain = self.chain(index).into_iter().skip_while(|link| !self.is_on_one_node(*link));
+            let root = chain.take_while(|link| self.is_on_one_node(*link)).last().unwrap_or(Target::service(index));
             if root.is_role {
                 continue;
             }

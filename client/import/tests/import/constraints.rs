@@ -153,9 +153,12 @@ fn stop_after_a_demotion_is_refused() {
 
 #[test]
 fn order_for_one_direction_needs_a_colocation() {
-    let order = "<rsc_order first='b' then='a' symmetrical='false'/>";
-    assert_eq!(inactive(&constrained(order)), ["a"]);
-    assert_eq!(refusals(&constrained(&(with("a", "b") + order))), [""; 0]);
+    for order in
+        ["<rsc_order first='b' then='a' symmetrical='false'/>", "<rsc_order first='a' then='b' first-action='stop'/>"]
+    {
+        assert!(inactive(&constrained(order)).contains(&"a"), "{order}");
+        assert_eq!(refusals(&constrained(&(with("a", "b") + order))), [""; 0]);
+    }
 }
 
 #[test]
@@ -186,6 +189,14 @@ fn chain_that_would_take_nodes_from_a_service_is_refused() {
 fn scores_of_colocated_services_add_up() {
     let scores = location("a", "n1", "30") + &location("b", "n1", "30") + &location("b", "n2", "50");
     assert_eq!(key(&constrained(&(scores + &with("a", "b"))), "b.placement.preferred"), r#"["n1", "n2"]"#);
+}
+
+#[test]
+fn score_of_a_clone_goes_to_the_service_that_it_follows() {
+    let resources = format!("{}<clone id='c'>{}</clone>", primitive("a", ""), primitive("b", ""));
+    let import =
+        cluster(&resources, &format!("<constraints>{}{}</constraints>", with("c", "a"), location("c", "n2", "9")));
+    assert_eq!(key(&import, "a.placement.preferred"), r#"["n2"]"#);
 }
 
 #[test]

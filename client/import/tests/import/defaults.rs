@@ -9,7 +9,7 @@ fn action_without_a_time_limit_has_that_of_pacemaker() {
     let import = cluster(&primitive("a", operations), "");
     let times = ["start_timeout", "monitor_timeout", "stop_timeout", "loss_timeout"]
         .map(|name| key(&import, &format!("a.{name}")));
-    assert_eq!(times, [r#""20s""#, r#""20s""#, r#""120s""#, r#""120s""#]);
+    assert_eq!(times, [r#""90s""#, r#""20s""#, r#""120s""#, r#""120s""#]);
     for name in
         ["stonith-enabled", "no-quorum-policy", "start-failure-is-fatal", "resource-stickiness", "timeout", "monitor"]
     {

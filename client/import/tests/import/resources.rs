@@ -51,7 +51,7 @@ fn own_values_come_before_template_and_defaults() {
     let meta = |pairs| set("meta_attributes", pairs);
     let resources = format!(
         "<template id='t' class='ocf' provider='heartbeat' type='Dummy'>{}</template><primitive id='a' template='t'/>
-        <primitive id='b' template='t'>{}<operations><op name='stop' timeout='PT1M30S'/></operations></primitive>{}",
+        <primitive id='b' template='t'>{}<operations><op name='stop' timeout='90s'/></operations></primitive>{}",
         meta("migration-threshold=5"),
         meta("migration-threshold=2"),
         r#"<primitive id="c" class="lsb" type="cron"/>"#
@@ -83,6 +83,9 @@ fn refused_or_stopped_member_is_commented_out_with_its_successors() {
         set("meta_attributes", "odd=1") + &set("instance_attributes", "text=a&#10;b&#13;[x]"),
         "<instance_attributes><rule/><nvpair name='a' value='b'/></instance_attributes>".to_owned(),
         "<instance_attributes id-ref='missing'/>".to_owned(),
+        set("instance_attributes", "a=#default"),
+        "<operations><op name='stop'><meta_attributes/><meta_attributes/></op></operations>".to_owned(),
+        "<operations><op name='start' timeout='PT1M'/></operations>".to_owned(),
         "<operations><op name='monitor' interval='5' on-fail='block'/></operations>".to_owned(),
     ] {
         let members = [primitive("a", ""), primitive("b", &content), primitive("c", "")].concat();
