@@ -11,7 +11,8 @@ use super::grants::reason;
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
 
 async fn open(agent: &Agent) -> v1::OpenSessionResponse {
-    let request = v1::OpenSessionRequest { ttl: Some(prost_types::Duration { seconds: 600, nanos: 0 }), ..<_>::default() };
+    let request =
+        v1::OpenSessionRequest { ttl: Some(prost_types::Duration { seconds: 600, nanos: 0 }), ..<_>::default() };
     SessionServiceClient::new(agent.channel()).open_session(request).await.unwrap().into_inner()
 }
 
@@ -37,7 +38,11 @@ async fn c6_late_retry_frees_no_later_grant() {
     let cluster = Plan::new(3).form_quorate().await;
     let (agent, other) = (cluster.agent("n1"), cluster.agent("n2"));
     let (session, mut locks) = (open(agent).await.session, LockServiceClient::new(agent.channel()));
-    let acquire = |id: &str| v1::AcquireLockRequest { session: session.clone(), claim: Some(lock_claim("job")), request_id: id.into() };
+    let acquire = |id: &str| v1::AcquireLockRequest {
+        session: session.clone(),
+        claim: Some(lock_claim("job")),
+        request_id: id.into(),
+    };
     let release = |id: &str, age: Option<i64>| v1::ReleaseLockRequest {
         session: session.clone(),
         path: "job".into(),

@@ -14,9 +14,13 @@ async fn u10_definition_is_refused_until_it_names_its_risk() {
     let placement = Some(v1::Placement { with: "disk".into(), ..<_>::default() });
     let member = v1::Service { placement, ..fixture.single("db") };
     let waits = apply(n1, vec![disk.clone(), member]).await.unwrap().failover_waits;
-    assert!(matches!(&waits[..], [wait] if wait.service == "disk" && wait.reason.contains("fence confirm")), "{waits:?}");
+    assert!(
+        matches!(&waits[..], [wait] if wait.service == "disk" && wait.reason.contains("fence confirm")),
+        "{waits:?}"
+    );
 
-    let accepting = |risk: v1::Risk| vec![disk.clone(), v1::Service { accept_risks: vec![risk.into()], ..fixture.single("db") }];
+    let accepting =
+        |risk: v1::Risk| vec![disk.clone(), v1::Service { accept_risks: vec![risk.into()], ..fixture.single("db") }];
     let refusal = apply(n1, accepting(v1::Risk::LostWrites)).await.unwrap_err();
     assert!(refusal.message().contains("add \"missing-storage\" to its accept_risks"), "{refusal}");
     apply(n1, accepting(v1::Risk::MissingStorage)).await.unwrap();

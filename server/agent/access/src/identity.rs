@@ -109,7 +109,9 @@ pub(super) async fn authenticate(gate: &Gate, headers: &HeaderMap, extensions: &
             let service = gate.options.service_keys.credential(key).filter(|_| is_local);
             (is_service, *is_owner) = (service.is_some(), false);
             match service {
-                Some(service) => shows.insert(shows.iter().take_while(|auth| !auth.starts_with("os:")).count(), service),
+                Some(service) => {
+                    shows.insert(shows.iter().take_while(|auth| !auth.starts_with("os:")).count(), service)
+                }
                 None => {
                     shows.retain(|auth| !auth.starts_with("os:"));
                     *is_in_group = false;

@@ -313,7 +313,13 @@ impl Permit {
             let Subject { ref account, superuser, weak, .. } = call.subject;
             let shows = [format!("site:{site}/{account}").into(), format!("account:{account}").into()].into();
             let credentials = (*call.credentials).clone();
-            VerifiedCredentials(Arc::new(Credentials { shows, is_owner: superuser, is_in_group: false, weak, ..credentials }))
+            VerifiedCredentials(Arc::new(Credentials {
+                shows,
+                is_owner: superuser,
+                is_in_group: false,
+                weak,
+                ..credentials
+            }))
         });
         verified.unwrap_or_default()
     }

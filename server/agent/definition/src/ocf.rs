@@ -80,7 +80,11 @@ pub(super) fn check_resource_name(from: &v1::Service) -> Result<(), FieldError> 
     super::field_error::refuse_first(&[
         ("resource_name", !is_valid, "128 letters, digits, '_', '-' and '.' are allowed"),
         ("resource_name", !name.is_empty() && !is_ocf, "only a resource agent has one"),
-        ("resource_name", !name.is_empty() && from.promoted.is_some(), "the scores of a role need the name of its service"),
+        (
+            "resource_name",
+            !name.is_empty() && from.promoted.is_some(),
+            "the scores of a role need the name of its service",
+        ),
     ])
 }
 

@@ -31,7 +31,10 @@ pub fn hazards(from: &v1::Service) -> Vec<Hazard> {
         let name = &agent.agent;
         hazards.extend(data_loss(kind, promoted).map(|text| (Risk::LostWrites, format!("{name} {text}"))));
         if kind == "redis" && promoted.pre_start.is_empty() {
-            hazards.push((Risk::SeveralPrimaries, format!("{name} starts each instance writable: set promoted.pre_start")));
+            hazards.push((
+                Risk::SeveralPrimaries,
+                format!("{name} starts each instance writable: set promoted.pre_start"),
+            ));
         }
     }
     hazards
@@ -58,12 +61,17 @@ fn low_min_ready(from: &v1::Service, promoted: &v1::Promotion) -> Option<String>
     let needed = match from.placement.as_ref()?.count? {
         // Fewer are enough only if most replicas confirm each write.
         Count::Instances(all @ 3..) if is_synchronous => all / 2 + 1,
-        Count::Instances(all) if promoted.count > 1 && !promoted.score.is_empty() => all.saturating_sub(promoted.count) + 1,
+        Count::Instances(all) if promoted.count > 1 && !promoted.score.is_empty() => {
+            all.saturating_sub(promoted.count) + 1
+        }
         Count::EveryMember(_) if is_synchronous => 2,
         _ => return None,
     };
-    (roles::min_ready(from, promoted) < needed)
-        .then(|| format!("a failover can lose writes that only absent instances have: set promoted.min_ready to at least {needed}"))
+    (roles::min_ready(from, promoted) < needed).then(|| {
+        format!(
+            "a failover can lose writes that only absent instances have: set promoted.min_ready to at least {needed}"
+        )
+    })
 }
 
 #[cfg(test)]
@@ -93,7 +101,9 @@ mod tests {
     #[test]
     fn synchronous_role_needs_enough_ready_instances() {
         let with = |instances, min_ready| {
-            risks("own:db", instances, |promoted| (promoted.min_ready, promoted.replication) = (min_ready, Synchronous.into()))
+            risks("own:db", instances, |promoted| {
+                (promoted.min_ready, promoted.replication) = (min_ready, Synchronous.into())
+            })
         };
         assert_eq!([with(3, 1), with(5, 2)].concat(), [Risk::LostWrites; 2]);
         assert_eq!([with(2, 1), with(3, 0), with(3, 2), with(5, 3)].concat(), []);

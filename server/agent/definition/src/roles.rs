@@ -47,7 +47,12 @@ pub(super) fn promotion(
             v1::Replication::Asynchronous => Replication::Asynchronous,
             v1::Replication::Synchronous => Replication::Synchronous,
         };
-        return Ok(Promotion::Role(RoleRules { min_ready, has_score_command, max_lag: max_lag(promoted)?, replication }));
+        return Ok(Promotion::Role(RoleRules {
+            min_ready,
+            has_score_command,
+            max_lag: max_lag(promoted)?,
+            replication,
+        }));
     }
     check(from, promoted)?;
     Ok(Promotion::Replicas(Arc::new(convert(&role_definition(from, promoted)?)?)))
@@ -267,7 +272,10 @@ mod tests {
         let parsed = parse(7, &database(|_, promoted| promoted.min_ready = 2)).unwrap();
         let role = parsed.role().unwrap();
         assert_eq!((role.name.as_str(), role.is_single()), ("db:promoted", true));
-        assert_eq!(role.as_role(), Some((&parsed.name, RoleRules { replication: Replication::Unknown, ..RoleRules::new(2, true) })));
+        assert_eq!(
+            role.as_role(),
+            Some((&parsed.name, RoleRules { replication: Replication::Unknown, ..RoleRules::new(2, true) }))
+        );
         assert_eq!(decode(0, &role.body).as_ref(), Ok(&**role));
     }
 

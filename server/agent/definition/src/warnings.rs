@@ -57,7 +57,10 @@ pub fn warnings(from: &v1::Service) -> Vec<String> {
 
 /// Returns a warning if a primary may write alone for longer than `max_lag`. Without quorum, nobody can record that.
 fn grace_warning(from: &v1::Service) -> Option<String> {
-    let promoted = from.promoted.as_ref().filter(|promoted| !promoted.score.is_empty() && promoted.replication() == v1::Replication::Asynchronous)?;
+    let promoted = from
+        .promoted
+        .as_ref()
+        .filter(|promoted| !promoted.score.is_empty() && promoted.replication() == v1::Replication::Asynchronous)?;
     let grace = std::time::Duration::try_from(from.grace?).ok()?;
     (grace > max_lag(promoted).ok()?).then(|| {
         format!("a failover can lose the writes of its grace of {grace:?}, which is more than promoted.max_lag")
@@ -101,7 +104,10 @@ fn min_ready_warning(from: &v1::Service) -> Option<String> {
 fn stall_warning(from: &v1::Service) -> Option<String> {
     let Some(Kind::Ocf(agent)) = from.kind.as_ref().filter(|_| from.promoted.is_some()) else { return None };
     (matches!(ocf::name(&agent.agent), Ok((_, "pgsql"))) && agent.parameters.contains_key("master_ip")).then(|| {
-        format!("{} replicates through master_ip, which ends before a demotion, so each switchover stalls: use pgsqlms", agent.agent)
+        format!(
+            "{} replicates through master_ip, which ends before a demotion, so each switchover stalls: use pgsqlms",
+            agent.agent
+        )
     })
 }
 

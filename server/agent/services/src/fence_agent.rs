@@ -95,7 +95,8 @@ async fn execute(
 ) -> Result<CallOutput, String> {
     // By the second variable, fence agents switch their own limits of a few seconds off, so that only `timeout` counts.
     let variables = [("PYTHONWARNINGS", "ignore"), ("PCMK_service", "pacemaker-fenced")];
-    let (program, variables) = ([device::program(definition)], variables.map(|(name, value)| (name.into(), value.into())).into());
+    let (program, variables) =
+        ([device::program(definition)], variables.map(|(name, value)| (name.into(), value.into())).into());
     call(&program, &variables, input, timeout, group).await.map_err(|error| match error.kind() {
         io::ErrorKind::TimedOut => format!("no answer within {}", humantime::format_duration(timeout)),
         _ => format!("cannot run {}: {error}", program[0]),

@@ -84,7 +84,10 @@ pub fn mark_ended(path: &Path, id: &[u8]) -> io::Result<()> {
 /// Refuses a file that admits a node, if all users can use it.
 pub(crate) fn check_private(path: &Path) -> Result<(), FileError> {
     if path.metadata().is_ok_and(|file| file.mode() & OTHERS_MAY_READ_OR_WRITE != 0) {
-        return Err(unusable(path, &"all users may read or change it, and so become root of the cluster: run `chmod 600` on it"));
+        return Err(unusable(
+            path,
+            &"all users may read or change it, and so become root of the cluster: run `chmod 600` on it",
+        ));
     }
     Ok(())
 }

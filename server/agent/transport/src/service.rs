@@ -1,6 +1,9 @@
 //! The server side of `PeerService`, for one connection.
 
-use std::{future::pending, sync::{Arc, atomic::Ordering}};
+use std::{
+    future::pending,
+    sync::{Arc, atomic::Ordering},
+};
 
 use futures_util::{StreamExt, stream::BoxStream};
 use quorate_core::types::{ConnId, Network};
@@ -43,7 +46,8 @@ impl PeerServer {
     /// Refuses an evicted caller. Returns a future that ends when the caller is evicted later; it never does in plain text (A11).
     fn require_member(&self) -> Result<impl Future<Output = ()> + use<>, Status> {
         self.require_certificate()?;
-        let (peer, certificate) = (self.shared.connector.tls.clone().zip(self.info.names.clone()), self.info.certificate.clone());
+        let (peer, certificate) =
+            (self.shared.connector.tls.clone().zip(self.info.names.clone()), self.info.certificate.clone());
         if peer.as_ref().is_some_and(|(tls, names)| tls.is_evicted(names, "")) {
             return Err(Status::permission_denied("this node was evicted"));
         }

@@ -264,7 +264,8 @@ async fn a11_eviction_ends_the_tunnels_of_its_node() {
     let (folder, listener) = (Folder::new("ours"), TcpListener::bind("127.0.0.1:0").await.unwrap());
     let at = Address::new(&listener.local_addr().unwrap().to_string());
     let (listeners, limits) = (vec![(Network::new("default").unwrap(), listener)], ConnectionLimits::for_tests(8));
-    let (mut host, mut calls) = Transport::start(listeners, TIMEOUT, &limits, connector(folder.tls("n1")), <_>::default());
+    let (mut host, mut calls) =
+        Transport::start(listeners, TIMEOUT, &limits, connector(folder.tls("n1")), <_>::default());
     let caller = connector(folder.tls("n2"));
     let seat = async {
         let (sender, stream) = tokio::sync::oneshot::channel();

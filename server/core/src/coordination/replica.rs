@@ -208,7 +208,8 @@ mod tests {
 
     #[test]
     fn c6_retry_is_refused_for_a_while_after_its_response_was_dropped() {
-        let (mut replica, node, secret) = (Replica::new(State::new(Epoch(1), false), Revision(0)), NodeName::lowest(), Secret([7; 16]));
+        let (mut replica, node, secret) =
+            (Replica::new(State::new(Epoch(1), false), Revision(0)), NodeName::lowest(), Secret([7; 16]));
         let mut run = |request: Request| {
             replica.check_request_id(&request).unwrap();
             let kind = EntryKind::Request { from: (node.clone(), 0), request };
@@ -224,7 +225,10 @@ mod tests {
             permission: None,
         };
         (0..70).map(bind).for_each(run);
-        assert_eq!([0, 69, 70].map(|number| replica.check_request_id(&bind(number))), [Err(Denial::Forgotten), Ok(()), Ok(())]);
+        assert_eq!(
+            [0, 69, 70].map(|number| replica.check_request_id(&bind(number))),
+            [Err(Denial::Forgotten), Ok(()), Ok(())]
+        );
         let chunks = snapshot_chunks(Epoch(1), &replica, replica.records(Instant::ZERO));
         assert_eq!(chunks.map(|chunk| chunk.request_ids.len()).sum::<usize>(), 6);
         for (seconds, is_refused) in [(89, true), (91, false)] {

@@ -67,10 +67,10 @@ use crate::{
 };
 pub use claims::path as instance_path;
 use effect::Out;
+pub use failover_wait::{FailoverWait, failover_waits};
 pub use fencer::DeviceCheck;
 use member::Member;
 pub use member::{FenceEvent, FenceWork};
-pub use failover_wait::{FailoverWait, failover_waits};
 pub use primary::{
     Absences, Conditions, FenceStage, NodeFencing, RETURN_TIME, SwitchoverPlan, Tickets, failover_times, fence_waits,
     new_service_with_role, removes_maintained_role, role_change_error, runner_releases,

@@ -40,7 +40,8 @@ pub(super) fn start(main_group: i32) -> io::Result<()> {
 
 fn update(wires: &mut BTreeMap<i32, Tripwire>) {
     // A search can miss a process that changes its parent, so only the kernel may say that a group has ended.
-    let has_ended = |group| Pid::from_raw(group).is_none_or(|id| test_kill_process_group(id) == Err(rustix::io::Errno::SRCH));
+    let has_ended =
+        |group| Pid::from_raw(group).is_none_or(|id| test_kill_process_group(id) == Err(rustix::io::Errno::SRCH));
     wires.retain(|group, _| !has_ended(*group));
     let mut seen = BTreeSet::from([getpgrp().as_raw_pid()]);
     for process in descendants(getpid().as_raw_pid()).unwrap_or_default() {

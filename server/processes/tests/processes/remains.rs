@@ -3,7 +3,8 @@
 use std::{fs, time::Duration};
 
 use quorate_processes::{
-    AdoptOutcome, Kind, LaunchError, RemainsError, RightToRun, StopOutcome, StopReason, SweepOutcome, adopt, kill_processes, sweep,
+    AdoptOutcome, Kind, LaunchError, RemainsError, RightToRun, StopOutcome, StopReason, SweepOutcome, adopt,
+    kill_processes, sweep,
 };
 
 use crate::{
@@ -22,7 +23,8 @@ async fn s3_kernel_kills_a_daemon_with_its_runner() {
         setsid sh -c 'echo $$ > detached; exec sleep 1000' &
         exec sleep 1000"#;
     let mut service = fixture.start(fixture.daemon(script)).await;
-    let pids = [service.wait_for_pid().await, fixture.read_number("child").await, fixture.read_number("detached").await];
+    let pids =
+        [service.wait_for_pid().await, fixture.read_number("child").await, fixture.read_number("detached").await];
     let runner = procfs::process::Process::new(pids[0]).unwrap().stat().unwrap().ppid;
     let is_tripwire = |file: &fs::DirEntry| {
         let info = fs::read_to_string(file.path()).unwrap_or_default();

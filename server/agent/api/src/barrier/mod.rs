@@ -25,7 +25,7 @@ use super::shared::{
     implicit::ImplicitSession,
     object_watch::{ObjectUpdate, ObjectWatch},
     page::{self, PageTokens},
-    request::{is_latest, claimable_path, label, parse_duration, path, request_id},
+    request::{claimable_path, is_latest, label, parse_duration, path, request_id},
     watch::{BOOKMARK_INTERVAL, Watch, stream},
 };
 

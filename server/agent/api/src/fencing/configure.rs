@@ -17,10 +17,13 @@ use quorate_core::{
 use quorate_proto::v1::{self, ConfigureFencingRequest, ConfigureFencingResponse};
 use tokio::time::{Duration, Instant, timeout_at};
 
-use crate::{recovery::risks, shared::{
-    context::{Caller, Context},
-    error::ApiError,
-}};
+use crate::{
+    recovery::risks,
+    shared::{
+        context::{Caller, Context},
+        error::ApiError,
+    },
+};
 
 /// Time to fetch the metadata of all fence agents. The plan must arrive within the default timeout of clients.
 const METADATA_TIMEOUT: Duration = Duration::from_secs(2);

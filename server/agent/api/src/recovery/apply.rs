@@ -291,7 +291,9 @@ async fn check_definitions(
         hazards.extend(unknown.into_iter().map(|text| (service.name.clone(), (v1::Risk::UnknownParameters, text))));
         match (metadata::can_promote(description), service.role()) {
             (true, None) if !service.is_single() => {
-                let text = format!("{name} has a promoted role, and without one each instance may accept writes: add `promoted`");
+                let text = format!(
+                    "{name} has a promoted role, and without one each instance may accept writes: add `promoted`"
+                );
                 hazards.push((service.name.clone(), (v1::Risk::SeveralPrimaries, text)));
             }
             (false, Some(_)) => faults.push(format!("{name} has no action `promote`, so its promotion will fail")),

@@ -6,7 +6,10 @@ use quorate_agent_definition as definition;
 use quorate_core::{
     access::{Need, Right},
     database::catalog::{Catalog, Edit},
-    types::{ServiceName, service::{Fencing, Service}},
+    types::{
+        ServiceName,
+        service::{Fencing, Service},
+    },
 };
 use quorate_proto::v1::control_service_request::Action;
 

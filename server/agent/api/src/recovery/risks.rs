@@ -44,8 +44,7 @@ pub(super) fn of_change(before: &Catalog, after: &Catalog, service: &Service) ->
 
 /// Returns the hazard of a frozen instance beside a watchdog.
 pub(crate) fn node_reset(catalog: &Catalog, service: &Service) -> Option<Hazard> {
-    const TEXT: &str =
-        "a frozen instance has not ended, so each loss of quorum makes the watchdog reset its node: set without_quorum = \"stop\"";
+    const TEXT: &str = "a frozen instance has not ended, so each loss of quorum makes the watchdog reset its node: set without_quorum = \"stop\"";
     let has_watchdog = catalog.fencing.config.devices.values().any(|device| device.is_watchdog);
     (has_watchdog && service.without_quorum == WithoutQuorum::Freeze && catalog.requires_fencing(service))
         .then(|| (Risk::NodeReset, TEXT.into()))
@@ -63,13 +62,16 @@ fn early_failover(catalog: &Catalog, service: &Service) -> Option<Hazard> {
 
 fn missing_ticket(catalog: &Catalog, service: &Service) -> Option<Hazard> {
     let ticket = catalog.ticket_of(service).filter(|_| service.ticket.is_none())?;
-    let text = format!("it may outlast the ticket of its group in a site that is cut off: give it ticket = \"{ticket}\" too");
+    let text =
+        format!("it may outlast the ticket of its group in a site that is cut off: give it ticket = \"{ticket}\" too");
     Some((Risk::RunsTwice, text))
 }
 
 fn left_ticket(ticket: &ServiceName, after: &Catalog, service: &Service) -> Option<Hazard> {
     (after.ticket_of(service) != Some(ticket) && after.is_wanted(&service.name)).then(|| {
-        let text = format!("it may start here while another site still runs it under the ticket {ticket}: stop it in all sites first");
+        let text = format!(
+            "it may start here while another site still runs it under the ticket {ticket}: stop it in all sites first"
+        );
         (Risk::RunsTwice, text)
     })
 }
@@ -83,13 +85,17 @@ fn falling_tokens(old: &Service, new: &Service) -> Option<Hazard> {
 /// Returns the hazard of a synchronous role with more instances, whose `min_ready` does not grow by as many.
 fn growth(old: &Service, new: &Service) -> Option<Hazard> {
     let size = |service: &Service| match (service.placement.count, service.role()?.as_role()?) {
-        (Count::Exactly(count), (_, rules)) if rules.replication == Replication::Synchronous => Some((count, rules.min_ready)),
+        (Count::Exactly(count), (_, rules)) if rules.replication == Replication::Synchronous => {
+            Some((count, rules.min_ready))
+        }
         _ => None,
     };
     let ((old_count, old_min), (count, min_ready)) = size(old).zip(size(new))?;
     let needed = (old_min + count.saturating_sub(old_count)).min(count - 1);
     (count > old_count && min_ready < needed).then(|| {
-        let text = format!("with more instances, a failover can promote one that lacks writes: set promoted.min_ready = {needed}");
+        let text = format!(
+            "with more instances, a failover can promote one that lacks writes: set promoted.min_ready = {needed}"
+        );
         (Risk::LostWrites, text)
     })
 }
@@ -102,6 +108,8 @@ fn left_storage(before: &Catalog, after: &Catalog, service: &Service) -> Option<
             && after.group_chain(service).all(|other| other.name != member.name)
     };
     let storage = &before.group_chain(before.services.get(&service.name)?).find(is_left)?.name;
-    let text = format!("it leaves the group of {storage}, and may then run without that storage: apply it with its list in [groups]");
+    let text = format!(
+        "it leaves the group of {storage}, and may then run without that storage: apply it with its list in [groups]"
+    );
     Some((Risk::MissingStorage, text))
 }

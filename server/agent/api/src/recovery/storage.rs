@@ -131,9 +131,14 @@ fn check_shared_storage(
                     let advice = "put them in one group, or set fencing = \"none\" if that is safe";
                     return Err(ApiError::ServiceInvalid(format!("{text}: {advice}")));
                 }
-                hazards.insert(name, format!("{} uses {storage} too, and may run on another node: put them in one group", other.name));
+                hazards.insert(
+                    name,
+                    format!("{} uses {storage} too, and may run on another node: put them in one group", other.name),
+                );
             } else if service.has_rolling_changes() {
-                let text = format!("several nodes use {storage} at once, so each needs its own: set fencing = \"none\" if each has");
+                let text = format!(
+                    "several nodes use {storage} at once, so each needs its own: set fencing = \"none\" if each has"
+                );
                 if catalog.requires_fencing(service) && !is_unit(&own_storage.name) {
                     return Err(ApiError::ServiceInvalid(format!("service {name}: {text}")));
                 }
@@ -143,10 +148,14 @@ fn check_shared_storage(
     }
     let changed = || catalog.services.values().filter(|user| is_changed(user));
     let secrets = changed().filter(|user| definition::has_secret_storage(user)).map(|user| {
-        (&user.name, "a secret names its storage, so nothing checks whether another service uses it: use a parameter".into())
+        (
+            &user.name,
+            "a secret names its storage, so nothing checks whether another service uses it: use a parameter".into(),
+        )
     });
     let units = changed().filter_map(|user| Some((&user.name, stray_mount(catalog, user)?)));
-    let twice = hazards.into_iter().chain(secrets).chain(units).map(|(name, text)| (name.clone(), (Risk::RunsTwice, text)));
+    let twice =
+        hazards.into_iter().chain(secrets).chain(units).map(|(name, text)| (name.clone(), (Risk::RunsTwice, text)));
     Ok(twice.chain(check_mount_points(catalog, is_changed)?).collect())
 }
 
@@ -158,9 +167,8 @@ fn stray_mount(catalog: &Catalog, service: &Service) -> Option<String> {
             && !catalog.share_a_node(service, dependency)
             && definition::mount_point(dependency).is_some()
     })?;
-    matches!(definition::message(service).kind, Some(Kind::Systemd(_))).then(|| {
-        format!("its unit may run without {}, and pull that mount in: set placement.with", mount.name)
-    })
+    matches!(definition::message(service).kind, Some(Kind::Systemd(_)))
+        .then(|| format!("its unit may run without {}, and pull that mount in: set placement.with", mount.name))
 }
 
 /// Returns the hazards of changed services whose mount may meet another one on the same or an enclosing folder.

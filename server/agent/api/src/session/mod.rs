@@ -26,7 +26,7 @@ use super::shared::{
     error::ApiError,
     leader::{COORDINATION_TIMEOUT, next_result, session_parameters},
     page::{self, PageTokens},
-    request::{is_latest, SessionProof, client_of, label, parse_duration, request_id, session_id, session_token},
+    request::{SessionProof, client_of, is_latest, label, parse_duration, request_id, session_id, session_token},
 };
 
 /// Default TTL of a session.

@@ -136,7 +136,9 @@ pub enum ApiError {
     #[error("lease {0} has expired, was revoked, never existed, or belongs to another account")]
     LeaseNotFound(u64),
     /// A retry came too late to learn the outcome of the first attempt.
-    #[error("the retry came too late to learn the outcome: an earlier attempt may have made the change, and this one has not")]
+    #[error(
+        "the retry came too late to learn the outcome: an earlier attempt may have made the change, and this one has not"
+    )]
     RequestForgotten,
     /// A request between agents failed.
     #[error("{0}")]

@@ -180,7 +180,10 @@ impl Caller {
     ) -> Result<(T, AtRevision), ApiError> {
         let filter = self.permit.path_filter();
         if latest {
-            let synced = with_deadline(COORDINATION_TIMEOUT, self.send_and_retry(request(None, None, Act::Sync), WaitUntil::Answer));
+            let synced = with_deadline(
+                COORDINATION_TIMEOUT,
+                self.send_and_retry(request(None, None, Act::Sync), WaitUntil::Answer),
+            );
             synced.await.ok_or(ApiError::NotServed)??;
         }
         // An agent that has just started gets its copy before long.

@@ -254,7 +254,8 @@ impl State {
         let (changes, clocks, inactive_for, dropped_request) = <_>::default();
         let permission =
             if let EntryKind::Request { request, .. } = &entry.kind { request.permission.as_ref() } else { None };
-        let mut step = Step { state: self, revision, epoch, limits, permission, inactive_for, changes, clocks, dropped_request };
+        let mut step =
+            Step { state: self, revision, epoch, limits, permission, inactive_for, changes, clocks, dropped_request };
         let outcome = step.run(&entry.kind);
         let Step { changes, clocks, dropped_request, .. } = step;
         // Without `limits` the entry comes from the log, so the primary has accepted it.

@@ -106,7 +106,10 @@ mod tests {
         let mut address = service("vip", &[]);
         address.placement.with = Some(name("db").role());
         let catalog = catalog(vec![database, address]);
-        assert_eq!(["db", "db:promoted", "vip"].map(|name| catalog.requires_fencing(&catalog.services[name])), [false, true, true]);
+        assert_eq!(
+            ["db", "db:promoted", "vip"].map(|name| catalog.requires_fencing(&catalog.services[name])),
+            [false, true, true]
+        );
         assert_eq!(catalog.fenced_tickets(), [&name("shop")].into());
     }
 

@@ -93,7 +93,8 @@ impl Primary {
         let ends_quorum = self.conditions.quorum_ends || self.shuts_down;
         // A node that left with the duty of an ended instance would be fenced, so record all changes first (F5).
         // Without the record of its primary, a lagging replica would take the role (P7).
-        let is_settled = self.duty_changes.is_empty() && self.handover_record_change().is_none() && !self.awaits_tickets();
+        let is_settled =
+            self.duty_changes.is_empty() && self.handover_record_change().is_none() && !self.awaits_tickets();
         let may_leave = |node: &NodeName| {
             is_settled
                 && if ends_quorum { self.stopping_members.is_empty() } else { !self.stopping_members.contains(node) }

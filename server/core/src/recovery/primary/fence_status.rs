@@ -13,10 +13,7 @@ use super::Primary;
 use crate::{
     database::fencing::{Duty, DutyKind, Proof, ProofRecord, format_names},
     recovery::fencer::DeviceCheck,
-    types::{
-        DeviceName, Duration, NodeName, ServiceName, Slot,
-        fencing::Level,
-    },
+    types::{DeviceName, Duration, NodeName, ServiceName, Slot, fencing::Level},
     wire::{FenceResult, Watchdog},
 };
 

@@ -233,7 +233,8 @@ impl Primary {
 
     /// Returns the node for which the other replicas must wait, because its data cannot be compared with theirs (P7).
     pub(super) fn awaited_node(&self, role: &ServiceName, replicas: &ServiceName) -> Option<NodeName> {
-        let (HandoverRecord { node, kind }, (_, rules)) = (self.binding_record(role)?, self.single_role_with_score(role)?);
+        let (HandoverRecord { node, kind }, (_, rules)) =
+            (self.binding_record(role)?, self.single_role_with_score(role)?);
         let may_fail_over = kind != HandoverKind::Stop && rules.replication != Replication::Unknown;
         let is_safe = kind == HandoverKind::Unplanned && rules.replication == Replication::Synchronous;
         let must_wait = match self.active_nodes(replicas).contains(&node) {

@@ -72,9 +72,12 @@ fn second_copy_stops_when_the_first_has_passed_its_check() {
 fn run_with_duties(cluster: &mut Cluster, seconds: u32) {
     for _ in 0..seconds * 10 {
         cluster.advance(100);
-        let conditions = Conditions { has_quorum: true, has_duties: true, absent_voters: Some([].into()), ..<_>::default() };
+        let conditions =
+            Conditions { has_quorum: true, has_duties: true, absent_voters: Some([].into()), ..<_>::default() };
         let mut record = None;
-        cluster.with_node(&cluster.primary(), |recovery, now, out| record = recovery.on_conditions(now, conditions, true, out));
+        cluster.with_node(&cluster.primary(), |recovery, now, out| {
+            record = recovery.on_conditions(now, conditions, true, out)
+        });
         let Some(ChangeKind::Fencing { changes, .. }) = record else { continue };
         let Catalog { fencing, unsupervised, .. } = Arc::make_mut(&mut cluster.catalog);
         changes.into_iter().for_each(|change| drop(fencing.apply(<_>::default(), change, unsupervised, |_| false)));

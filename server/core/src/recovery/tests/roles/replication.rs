@@ -10,7 +10,8 @@ const LAGGING: [i64; 3] = [9, 6, 5];
 fn with_replication(replication: Replication) -> Cluster {
     let promotion = Promotion::Role(RoleRules { replication, ..RoleRules::new(1, true) });
     let role = Service { promotion, ..Service::clone(database(3).role().unwrap()) };
-    let mut cluster = Cluster::new(&NODES, vec![Service { promotion: Promotion::Replicas(role.into()), ..database(3) }]);
+    let mut cluster =
+        Cluster::new(&NODES, vec![Service { promotion: Promotion::Replicas(role.into()), ..database(3) }]);
     cluster.start_in_sync(LAGGING);
     assert_eq!(cluster.take_promotions(), ["n1"]);
     cluster
