@@ -36,11 +36,10 @@ services_test_node_without_the_secret_probes_and_is_not_fenced_for_it() {
   not test -s "$R/power-cuts"
 }
 
-test_probe_checks_a_stop_after_a_failed_start() {
+test_failed_stop_after_a_failed_start_is_no_proof() {
   start_cluster
   on n3 touch /run/misconfigured
-  # Without fencing, its runner believes the failed stop.
-  q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', fencing = 'none', placement.preferred = ['n3'] }"
+  q service apply - --yes <<<"services.r = { ocf.agent = 'lab:Resource', placement.preferred = ['n3'] }"
   await says 'r/0 fails to stop on n3' q history
   not traced resource
 }
