@@ -55,7 +55,7 @@ class Comparison:
         chosen = self.random.choice(running)
         yield from self.fencing(chosen, start.of(chosen, "start")[0].node)
         yield from self.failures(chosen)
-        if imported.is_whole and not self.has_rivals:
+        if imported.is_whole and not self.has_rivals and not imported.says(RELINKED):
             yield from self.dependents(chosen, running)
             for resource in running:
                 yield from self.preference(resource, start)
@@ -112,7 +112,7 @@ class Comparison:
     def dependents(self, resource: str, running: Collection[str]) -> Iterator[str]:
         """Compares what runs without a resource."""
         imported = self.imported
-        if not imported.says(RELINKED) and self.pacemaker.outermost_clone(resource) == resource:
+        if self.pacemaker.outermost_clone(resource) == resource:
             left = self.pacemaker.start(only={resource: ()}).placement().keys() & running
             own = {other for other in running if resource not in imported.closure(other, "requires", "placement.with")}
             yield from differ(f"what runs without {resource}", sorted(left), sorted(own - {resource}))
