@@ -83,9 +83,9 @@ pub fn can_keep_running(old: &Service, new: &Service) -> bool {
         let mut message = message(service);
         // A wrong health check would end all instances at once (U8).
         let rolls = old.has_rolling_changes() && new.has_rolling_changes();
-        // The commands of a role learn these at the next start.
-        if let Some(promoted) = &mut message.promoted {
-            (promoted.replication, promoted.min_ready) = <_>::default();
+        // The commands of a role check `min_ready` only against synchronous replication.
+        if let Some(promoted) = message.promoted.as_mut().filter(|p| p.replication() != v1::Replication::Synchronous) {
+            promoted.min_ready = 0;
         }
         let health = program::checks(&message).ok().and_then(|checks| checks.health).filter(|_| rolls);
         if service.safeguards.is_resource && !rolls {

@@ -264,7 +264,6 @@ mod tests {
         let all = [Unspecified, Asynchronous, Synchronous].map(of);
         assert_eq!(all.each_ref().map(|service| service.safeguards.fences_role), [true, true, false]);
         assert_eq!(all[2].role().unwrap().as_role().unwrap().1.min_ready, 2);
-        assert!(can_keep_running(&all[0], &all[2]));
     }
 
     #[test]
@@ -286,6 +285,8 @@ mod tests {
         };
         assert!(keeps_running(|_, promoted| promoted.preferred = vec!["n2".into()]));
         assert!(keeps_running(|_, promoted| promoted.max_lag = MAX_LAG.try_into().ok()));
+        assert!(keeps_running(|_, promoted| promoted.min_ready = 2));
+        assert!(!keeps_running(|_, promoted| promoted.set_replication(v1::Replication::Synchronous)));
         assert!(!keeps_running(|_, promoted| promoted.demote = vec!["other".into()]));
     }
 

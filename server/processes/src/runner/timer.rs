@@ -1,11 +1,14 @@
 //! The runner's timer. Its clock counts suspend time, so a deadline that passed during a suspend fires at once.
+//! It also resumes a runner that SIGSTOP has stopped, whose service would otherwise outlast its right to run (S3).
 
 use std::{
     io,
     os::fd::OwnedFd,
     sync::{Arc, mpsc::SyncSender},
+    time::Duration,
 };
 
+use quorate_tripwire::Alarm;
 use rustix::{
     io::retry_on_intr,
     time::{Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create, timerfd_settime},
@@ -17,6 +20,7 @@ use crate::moment::Moment;
 /// One timer.
 pub(super) struct Timer {
     fd: Arc<OwnedFd>,
+    alarm: Alarm,
 }
 
 impl Timer {
@@ -30,7 +34,7 @@ impl Timer {
                 }
             }
         })?;
-        Ok(Self { fd })
+        Ok(Self { fd, alarm: Alarm::new()? })
     }
 
     /// Sets the next expiry, and replaces the previous one.
@@ -40,6 +44,6 @@ impl Timer {
         let value = moment.map_or(zero, |moment| Moment(moment.0.max(1)).timespec());
         let spec = Itimerspec { it_interval: zero, it_value: value };
         timerfd_settime(&*self.fd, TimerfdTimerFlags::ABSTIME, &spec)?;
-        Ok(())
+        self.alarm.set(Duration::from_nanos(moment.map_or(0, |moment| moment.0.max(1))))
     }
 }

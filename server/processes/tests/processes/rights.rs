@@ -56,17 +56,15 @@ async fn renewed_right_keeps_service_running() {
 }
 
 #[tokio::test]
-async fn a_runner_that_was_suspended_acts_when_it_wakes() {
+async fn s3_stopped_runner_ends_its_service_when_the_right_expires() {
     let fixture = Fixture::new();
-    let right = short_right();
-    let mut service = fixture.launch(fixture.daemon("exec sleep 1000"), right).await;
-    let pid = service.wait_for_pid().await;
-    signal(service.instance.runner().pid, Signal::STOP);
-    wait_for_expiry(right).await;
-    // The renewal comes too late: the right has already expired.
+    let mut service = fixture.launch(fixture.daemon("exec sleep 1000"), short_right()).await;
+    service.wait_for_pid().await;
+    let runner = service.instance.runner().pid;
+    signal(runner, Signal::STOP);
+    wait_for("it has stopped", || (state(runner) == Some('T')).then_some(())).await;
+    // The runner reads this renewal only when its right has expired.
     service.instance.renew(RightToRun::Forever).unwrap();
-    assert!(state(pid).is_some());
-    signal(service.instance.runner().pid, Signal::CONT);
     assert_eq!(service.wait_for_end().await.why, StopReason::Lapsed);
 }
 
