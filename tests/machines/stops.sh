@@ -237,6 +237,12 @@ test_parts_of_a_unit_end_before_it_starts_elsewhere() {
   await traced 'n3 data ended.*n[12] data starts'
 }
 
+services_test_unit_does_not_start_beside_its_timer() {
+  start_cluster_with_systemd
+  for node in n1 n2 n3; do on $node systemctl start data.timer && on $node systemctl stop data.service; done
+  exits 10 'data.timer would start data.service' apply <<<"services.data = { systemd = 'data.service', probe = false }"
+}
+
 services_test_connections_of_a_socket_end_after_a_reload() {
   start_cluster_with_systemd
   apply <<<"services.door = { systemd = 'door.socket', fencing = 'required', placement.preferred = ['n3'] }"

@@ -27,6 +27,7 @@ pub(crate) async fn start(
     let unit = systemd.load(name).await.map_err(no_systemd)?;
     check_startable(&unit, name).await?;
     let parts = systemd.with_parts(name).await?;
+    check_triggers(&systemd, &unit, name, &parts).await?;
     if needs_proof {
         check_wants(&systemd, &parts).await?;
         for part in &parts {
@@ -97,6 +98,19 @@ async fn check_startable(unit: &Unit<'_>, name: &str) -> Result<(), Failure> {
         "masked" => Err(Failure::Masked(name.to_owned())),
         _ => Err(Failure::NotLoaded { unit: name.to_owned(), reason: state.load_error }),
     }
+}
+
+/// Fails if another unit could start this one after it has moved away.
+async fn check_triggers(systemd: &Systemd, unit: &Unit<'_>, name: &str, parts: &[String]) -> Result<(), Failure> {
+    for trigger in unit.state().await?.triggered_by {
+        let state = systemd.load(&trigger).await?.state().await?;
+        if state.is_enabled() || state.is_up() && !parts.contains(&trigger) {
+            return Err(Failure::UnmetCondition(format!(
+                "{trigger} would start {name} on this node without asking Quorate: systemctl disable --now {trigger}"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Fails if these units would leave something behind: a mount that they pull in, also through other units, or a service of a target.

@@ -34,6 +34,8 @@ pub(crate) struct UnitState {
     pub wants: Vec<String>,
     /// The units that it may start later.
     pub triggers: Vec<String>,
+    /// The sockets, timers, paths and automounts that may start it.
+    pub triggered_by: Vec<String>,
 }
 
 /// The outcome of a unit's last run.
@@ -86,6 +88,7 @@ impl UnitState {
             parts: units(&["ConsistsOf", "BoundBy", "PropagatesStopTo", "Triggers"]),
             wants: units(&["Wants", "Requires", "BindsTo", "Upholds"]),
             triggers: units(&["Triggers", "OnFailure", "OnSuccess"]),
+            triggered_by: units(&["TriggeredBy"]),
             file: string_property(properties, "UnitFileState"),
             active: string_property(properties, "ActiveState"),
             sub: string_property(properties, "SubState"),

@@ -7,10 +7,12 @@ async fn plans_name_the_node_that_cannot_be_asked() {
     let mut op = Operator::new(3).await;
     op.apply("services = { r = { $RESOURCE, fencing = 'required', placement.preferred = ['n3'] }, web = { $SLEEP } }")
         .await;
+    op.apply("services.all = { $SLEEP, placement.every_member = true, without_quorum = 'carry-on' }").await;
     op.stop_agent("n2").await;
+    op.plan("services.all = { $SLEEP }").await.exits(2).says("may still run on absent nodes: n2*runs-twice");
     op.try_run("service move web n2").await.exits(4).says("'n2' is no member");
     let changed = "services.r = { $RESOURCE, ocf.parameters.disk = 'y', fencing = 'required' }";
-    op.plan(changed).await.exits(0).says("cannot be probed: n2");
+    op.plan(changed).await.exits(2).says("may already run on absent nodes: n2*runs-twice");
     op.plan("services.web = { $SLEEP, fencing = 'required' }").await.exits(0).says("fencing does not cover");
     let replicas = "services.db = { $SLEEP, placement.every_member = true, promoted = { $ROLE } }";
     op.plan(replicas).await.exits(2).says("cannot compare the data on absent nodes: n2");

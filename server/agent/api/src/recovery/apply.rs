@@ -93,6 +93,7 @@ impl RecoveryRpc {
             }
             self.0.check_open_probes(catalog, &changed)?;
             self.check_first_scores(&database, &changed).await?;
+            self.check_new_limits(&database, &changed).await?;
             response.warnings.extend(self.check_absences(&database, &changed).await?);
             if has_duties {
                 response.failover_times = new_failover_times(catalog, &changed);

@@ -88,6 +88,25 @@ impl RecoveryRpc {
         Ok(())
     }
 
+    /// Refuses to limit the instances of a service with `every_member` while a node is absent. Its instance there has no name that
+    /// the new ones would wait for.
+    pub(super) async fn check_new_limits(&self, database: &Database, after: &Catalog) -> Result<(), ApiError> {
+        let is_limited = |old: &&Arc<Service>| {
+            !old.is_exclusive() && after.services.get(&old.name).is_some_and(|new| new.is_exclusive())
+        };
+        let services = Vec::from_iter(database.rules.catalog.definitions().filter(is_limited));
+        if services.is_empty() {
+            return Ok(());
+        }
+        let nodes = self.absent_nodes(database).await?;
+        let hazard = |old: &Arc<Service>| {
+            let absent = format_names(nodes.iter().filter(|name| old.placement.allows(name)));
+            let text = format!("it may still run on absent nodes: {absent}; bring them back, or evict those that are off");
+            (!absent.is_empty()).then(|| (old.name.clone(), (v1::Risk::RunsTwice, text)))
+        };
+        risks::check(after, services.into_iter().filter_map(hazard).collect())
+    }
+
     /// Records the probes that `select` demands of the voters and recent members, also of those that are absent (F1).
     pub(super) async fn record_suspects(
         &self,
