@@ -493,12 +493,12 @@ postgres_test_whose_settings_would_lose_rows_is_reported_and_not_promoted() {
   set_up
   await is_settled
   old=$(promoted_node) && replica=$(others "$old" | sed -n 1p)
-  for setting in "synchronous_standby_names = "{"''","'*'","'ANY 1 (n1, n2, n3, backup)'"} 'synchronous_commit = '{local,off} 'fsync = off'; do
+  for setting in "synchronous_standby_names = "{"''","'*'","'ANY 1 (n1, n2, n3, backup)'"} 'synchronous_commit = '{local,off} {fsync,full_page_writes}' = off'; do
     set_on "$replica" "$setting"
     await says "$replica.*would lose confirmed rows.*${setting%% *}" q status
     not q status --check
     not q service switchover pg --to "$replica" --dry-run
-    set_on "$replica" "synchronous_standby_names = 'first 1 (\"n1\", N2, n3)'"$'\nsynchronous_commit = on\nfsync = on'
+    set_on "$replica" "synchronous_standby_names = 'first 1 (\"n1\", N2, n3)'"$'\nsynchronous_commit = on\nfsync = on\nfull_page_writes = on'
     await q status --check
   done
   set_on "$replica" "recovery_end_command = ''"
@@ -506,6 +506,29 @@ postgres_test_whose_settings_would_lose_rows_is_reported_and_not_promoted() {
   set_on "$old" "synchronous_standby_names = 'db1, db2'"
   await says "$old.*confirms no write" q status
   promoted_on pg "$old"
+}
+
+postgres_test_that_has_confirmed_rows_alone_is_waited_for() {
+  local old
+  export AWAIT_SECONDS=180
+  load_example quorate
+  prepare_machines
+  set_up
+  await is_settled
+  old=$(promoted_node) && export AT && AT=$(others "$old" | sed -n 1p)
+  set_on "$old" 'default_transaction_read_only = on'
+  await says "$old.*confirms no write: default_transaction_read_only" q status
+  set_on "$old" 'default_transaction_read_only = off'
+  await sql "$old" 'alter database template1 set synchronous_commit = local'
+  await says "$old.*a database or a role has synchronous_commit=local" q status
+  await says "$old" q attribute list sole-holder-pg
+  lose "$old"
+  await says "may lack rows that $old has confirmed alone" q service why pg
+  cable "$old" up
+  power "$old" on
+  await promoted_on pg "$old"
+  await sql "$old" 'alter database template1 reset all'
+  await not says "$old" q attribute list sole-holder-pg
 }
 
 postgres_test_on_two_nodes_writes_alone_only_on_request() {

@@ -630,7 +630,9 @@ redis_test_script_gives_no_score_without_its_time() {
   on n1 redis-cli config set min-replicas-to-write 1
   role score
   await says 'confirms no write' role score
-  on n1 redis-cli config set min-replicas-to-write 0 appendonly no
+  on n1 redis-cli config set min-replicas-to-write 0 maxmemory 1
+  await says 'has reached maxmemory' role score
+  on n1 redis-cli config set maxmemory 0 appendonly no
   await role score
   says '^yes$' on n1 redis-cli config get appendonly
 }
