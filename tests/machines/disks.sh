@@ -78,12 +78,13 @@ fencing_test_start_of_storage_waits_for_an_absent_node_in_maintenance() {
 }
 
 fencing_test_probe_leaves_the_mount_point_of_another_service_alone() {
-  local name
+  local name apart=''
   start_cluster
   for name in a b; do
     apply <<<"[services.$name]
       ocf = { agent = 'heartbeat:Filesystem', parameters = { device = '$name', directory = '/run/data', fstype = 'tmpfs' } }
-      placement = { preferred = ['$(tr ab 23 <<<"n$name")'], only_preferred = true }"
+      placement = { preferred = ['$(tr ab 23 <<<"n$name")'], only_preferred = true, apart = [$apart] }"
+    apart="'$name'"
   done
   not says 'a probe found' q history
   says '^a$' on n2 findmnt -no SOURCE /run/data
