@@ -48,7 +48,7 @@ async fn times_of_databases(op: &Operator) {
     let db = "[services.db]\nocf.agent = 'heartbeat:pgsql'\nfencing = 'required'";
     op.plan(db).await.says("db: * set loss_timeout");
     op.plan(&format!("{db}\nloss_timeout = '5s'")).await.exits(0).lacks("set loss_timeout");
-    let replicas = "services.db = { $SLEEP, placement.instances = 3, promoted = { $ROLE }, grace = '60s' }";
+    let replicas = "services.db = { $SLEEP, placement.instances = 3, promoted = { $ROLE, replication = 'asynchronous' }, grace = '60s' }";
     op.plan(replicas).await.says("more than promoted.max_lag");
 }
 

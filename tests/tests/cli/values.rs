@@ -65,7 +65,7 @@ async fn only_local_reads_work_without_quorum() {
     let check = async |read| {
         let current = cli.run(&split_args(read)).await;
         assert!(current.code != 0 && current.stderr.contains("--local"), "{read}: {current:?}");
-        cli.run(&split_args(&format!("{read} --local"))).await.assert_exit(0, "may be stale");
+        cli.run(&split_args(&format!("{read} --local"))).await.assert_exit(0, "");
     };
     futures_util::future::join_all(reads.map(check)).await;
 }
