@@ -9,6 +9,8 @@ from typing import Any
 
 REFUSED = 5
 """The exit code of an import that has refused something."""
+PATIENCE = ("--timeout", "1m")
+"""Options for calls of an agent, which may be slow beside other checks."""
 
 
 def milliseconds(time: str) -> int:
@@ -51,7 +53,7 @@ class Imported:
     def placement(self) -> dict[str, set[str]]:
         """Returns where the cluster would start the services. Fails if it refuses them."""
         nodes: dict[str, set[str]] = {}
-        command = [str(self.quorate), "service", "apply", str(self.file), "--dry-run", "-o", "json"]
+        command = [str(self.quorate), "service", "apply", str(self.file), "--dry-run", "-o", "json", *PATIENCE]
         for shift in json.loads(subprocess.run(command, check=True, capture_output=True).stdout)["shifts"]:
             if shift["to_node"]:
                 name, colon, role = shift["service"].partition(":")
