@@ -101,7 +101,8 @@ impl RecoveryRpc {
         let nodes = self.absent_nodes(database).await?;
         let hazard = |old: &Arc<Service>| {
             let absent = format_names(nodes.iter().filter(|name| old.placement.allows(name)));
-            let text = format!("it may still run on absent nodes: {absent}; bring them back, or evict those that are off");
+            let text =
+                format!("it may still run on absent nodes: {absent}; bring them back, or evict those that are off");
             (!absent.is_empty()).then(|| (old.name.clone(), (v1::Risk::RunsTwice, text)))
         };
         risks::check(after, services.into_iter().filter_map(hazard).collect())
