@@ -6,7 +6,7 @@ use std::{
 };
 
 use quorate::{
-    Client, EventWatchOptions, Reason,
+    BackupOptions, Client, EventWatchOptions, Reason,
     v1::{self, HistoryKind, SnapshotReason, history_record::Kind},
 };
 use quorate_tests::{Cluster, MAX_WAIT, Plan, Probe, services::LONG_TIMEOUTS, wait_for, wait_until};
@@ -344,7 +344,8 @@ async fn non_voter_of_two_nodes_can_force_new_cluster() {
     cluster.agent_mut(&voter).sigkill();
     cluster.wait_for_minority(&other).await;
     let survivor = cluster.agent(&other).client();
-    let backup = wait_for("a backup of the last copy", MAX_WAIT, async || survivor.backup().await).await;
+    let stale = BackupOptions::new().allow_stale(true);
+    let backup = wait_for("a backup of the last copy", MAX_WAIT, async || survivor.backup_with(stale).await).await;
     assert!(
         quorate_backup::verify(backup.as_slice()).is_ok_and(|summary| summary.stale && summary.value_count > Some(0))
     );
