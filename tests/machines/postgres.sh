@@ -541,7 +541,7 @@ postgres_test_on_two_nodes_writes_alone_only_on_request() {
   boot n3
   QUORATE_VOTE=witness start_agent n3
   start_cluster
-  services | sed 's/instances = 3/instances = 2/' | apply
+  services | sed 's/instances = 3/instances = 2/; /^min_ready/d' | apply
   await in_sync pg n1 n2
   old=$(promoted_node) && new=$(others "$old" | sed -n 1p)
   await sql "$old" 'create table if not exists t as select 1 as i'
