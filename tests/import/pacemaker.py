@@ -94,8 +94,9 @@ class Pacemaker:
             for name in (role.attrib["id"] for role in roles):
                 score = "5" if node in only.get(f"{name}:promoted", NODES) else "-INFINITY"
                 SubElement(scores, "nvpair", id=f"{node}-{name}", name=f"master-{name}", value=score)
-            # A constraint cannot name a member of a clone.
-            banned = {self.outermost_clone(name) for name, nodes in only.items() if node not in nodes and ":" not in name}
+            # A constraint cannot name a member of a clone, so a clone may run wherever one of its members does.
+            used = {self.outermost_clone(name) for name, nodes in only.items() if node in nodes and ":" not in name}
+            banned = {self.outermost_clone(name) for name in only if ":" not in name} - used
             for name in sorted(banned):
                 ban = {"id": f"ban-{name}-{node}", "rsc": name, "node": node, "score": "-INFINITY"}
                 SubElement(cib.findall(".//constraints")[0], "rsc_location", ban)

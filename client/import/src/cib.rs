@@ -67,6 +67,8 @@ struct Converter<'a> {
     advice: Vec<Link<'a>>,
     /// The mandatory orders that hold in one direction only.
     one_way_orders: Vec<Link<'a>>,
+    /// The mandatory orders whose later clone is interleaved.
+    interleavings: Vec<Link<'a>>,
     /// Each `with`, and the colocation that has led to it.
     joints: Vec<Link<'a>>,
     steps: Cell<usize>,
@@ -95,6 +97,7 @@ pub fn convert(root: &Element, cluster: &mut Cluster) -> Result<(), Error> {
         configuration,
         advice: Vec::new(),
         one_way_orders: Vec::new(),
+        interleavings: Vec::new(),
         joints: Vec::new(),
         steps: Cell::new(0),
     };

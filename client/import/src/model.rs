@@ -104,6 +104,8 @@ pub struct Service {
     pub promoted: Option<usize>,
     /// Whether the resource has an operation `promote`, even without a role.
     pub can_be_promoted: bool,
+    /// Whether an instance needs the instance on its own node of each clone that it starts after.
+    pub is_interleaved: bool,
     /// Time limits, by the names of actions.
     pub timeouts: BTreeMap<&'static str, Duration>,
     pub interval: Option<Duration>,

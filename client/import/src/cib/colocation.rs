@@ -105,6 +105,24 @@ impl<'a> Converter<'a> {
         }
     }
 
+    /// Keeps each interleaved clone on the nodes of those that it starts after, as Pacemaker does without a colocation.
+    pub(super) fn interleave(&mut self) {
+        for Link { service, target, constraint } in std::mem::take(&mut self.interleavings) {
+            let earlier = target.service;
+            if self.follows(service, earlier) {
+                continue;
+            }
+            self.cluster.services[service].partners.push(earlier);
+            constraint.change_instead("requires, and the later clone runs only on the nodes of the earlier one");
+            // A clone on every member is wherever its list of nodes allows it.
+            if self.cluster.services[earlier].count != Count::EveryMember
+                && !self.try_link(Target::service(service), Target::service(earlier), constraint)
+            {
+                constraint.refuse("an interleaved clone must run with the earlier one, but has another partner");
+            }
+        }
+    }
+
     /// Makes a service start after one that it avoids, unless they are ordered already. The lower level wins a node, as the
     /// other resource does in Pacemaker.
     fn yield_to(&mut self, service: usize, rival: usize, element: &Element) -> Converted {

@@ -42,6 +42,7 @@ impl<'a> Converter<'a> {
         of_stage(0).for_each(|constraint| self.read_constraint(constraint));
         self.propose_advice();
         of_stage(1).for_each(|constraint| self.read_constraint(constraint));
+        self.interleave();
         self.cluster.services.iter_mut().for_each(|service| service.after.clear());
         of_stage(2).for_each(|constraint| self.read_constraint(constraint));
         self.finish_orders();

@@ -98,6 +98,9 @@ impl<'a> Converter<'a> {
                 } else if !is_role && self.cluster.services[service].count != Count::Single {
                     order.element.change("requires: the instance on the same node counts, or else any one");
                 }
+                let services = &self.cluster.services;
+                let is_interleaved = services[dependent].is_interleaved && services[service].count != Count::Single;
+                self.interleavings.extend(is_interleaved.then_some(link));
                 self.one_way_orders.extend((!order.is_symmetrical).then_some(link));
                 add(&mut self.cluster.services[dependent].requires, link.target)?;
             }

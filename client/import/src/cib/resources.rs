@@ -144,6 +144,7 @@ impl<'a> Converter<'a> {
         mut scope: Scope<'a>,
         meta: &mut Pairs,
     ) -> (Resource, Option<String>) {
+        let is_interleaved = meta.get("interleave").and_then(boolean) == Some(true);
         let options = CloneOptions::read(element, meta);
         let nodes = self.cluster.nodes.len().clamp(1, 1000);
         let instances = options.instances.map_or(nodes, |count| count.clamp(1, nodes));
@@ -162,6 +163,7 @@ impl<'a> Converter<'a> {
                 known.clone_from(&resource);
             }
         }
+        resource.services.iter().for_each(|index| self.cluster.services[*index].is_interleaved = is_interleaved);
         let is_unit = |index: &usize| matches!(self.cluster.services[*index].kind, Kind::Systemd(_));
         match options.promoted {
             Some(_) if resource.services.len() > 1 => element.refuse("a group cannot be promoted as a whole"),

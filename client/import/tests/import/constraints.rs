@@ -200,6 +200,16 @@ fn score_of_a_clone_goes_to_the_service_that_it_follows() {
 }
 
 #[test]
+fn interleaved_clone_runs_only_beside_the_one_that_it_starts_after() {
+    let clone = |id, pairs| format!("<clone id='{id}s'>{}{}</clone>", set("meta_attributes", pairs), primitive(id, ""));
+    let constraints =
+        format!("<constraints><rsc_order first='as' then='bs'/>{}</constraints>", location("as", "n1", "-INFINITY"));
+    let import = |pairs| cluster(&(clone("a", pairs) + &clone("b", "interleave=true")), &constraints);
+    assert_eq!(key(&import(""), "b.placement.preferred"), r#"["n2", "n3"]"#);
+    assert_eq!(key(&import("clone-max=2"), "b.placement.with"), r#""a""#);
+}
+
+#[test]
 fn ends_of_sequential_sets_stand_for_them() {
     let sets = "<resource_set><resource_ref id='a'/></resource_set>
         <resource_set><resource_ref id='b'/><resource_ref id='c'/></resource_set>";
