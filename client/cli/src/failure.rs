@@ -160,6 +160,14 @@ struct TriedEndpoint<'a> {
 }
 
 impl Failure {
+    /// Fails after the output of definitions that are stale, since they are meant to be kept or applied again.
+    pub fn if_stale(header: Option<&quorate::v1::ResponseHeader>) -> Result<(), Self> {
+        match header.is_some_and(|header| header.stale) {
+            true => Err(Self::Incomplete("this may lack confirmed changes: ask an agent that has quorum".into())),
+            false => Ok(()),
+        }
+    }
+
     /// Returns the failure for a command that the system cannot run.
     pub fn cannot_run(command: &[OsString], error: &io::Error) -> Self {
         let program = command.first().map(|program| program.to_string_lossy().into_owned()).unwrap_or_default();

@@ -62,7 +62,7 @@ async fn commands_of_several_calls_finish_at_the_lowest_rate() {
     }
     let cli = Cli::new([agent.api()]);
     let run = async |args: &[&str]| cli.stdout(&[&["--key-file", &file, "--timeout=50s"], args].concat()).await;
-    assert!(run(&["value", "export", "", "-f", &export]).await.starts_with("4 values"));
+    assert!(run(&["value", "export", "", "-f", &export, "--allow-incomplete"]).await.starts_with("4 values"));
     assert_eq!(run(&["value", "import", &export]).await, "4 values imported\n");
     let job = ["once", "job", "--every=100years", "--retry", "--", "echo", "ran"];
     assert_eq!(futures_util::future::join_all([run(&job), run(&job)]).await.concat(), "ran\n");

@@ -68,6 +68,9 @@ async fn only_local_reads_work_without_quorum() {
         cli.run(&split_args(&format!("{read} --local"))).await.assert_exit(0, "");
     };
     futures_util::future::join_all(reads.map(check)).await;
+    for export in ["fence show", "access rules"] {
+        cli.run(&split_args(export)).await.assert_exit(13, "may lack confirmed changes");
+    }
 }
 
 #[tokio::test]

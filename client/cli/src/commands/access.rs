@@ -27,9 +27,10 @@ pub async fn run(mut app: App, action: Option<AccessAction>) -> Result<(), Failu
         AccessAction::Rules => {
             let response = app.client.access().await?;
             let rules = Rules::from(response.rules.clone().unwrap_or_default());
-            Ok(app.out.show(&json::state(&response), |_| {
+            app.out.show(&json::state(&response), |_| {
                 format!("# Revision {}\n\n{}", response.revision, rules.to_toml())
-            })?)
+            })?;
+            Failure::if_stale(response.header.as_ref())
         }
         AccessAction::Report { as_rules } => {
             let response = app.client.access_report().await?;

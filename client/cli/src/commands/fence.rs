@@ -28,10 +28,11 @@ pub async fn run(mut app: App, action: FenceAction) -> Result<(), Failure> {
     match action {
         FenceAction::Apply { files, dry_run, yes } => apply(app, &files, dry_run, yes).await,
         FenceAction::Show => {
-            let file = devices::to_file(app.client.fencing_config().await?.config.unwrap_or_default())
-                .map_err(Failure::Usage)?;
+            let response = app.client.fencing_config().await?;
+            let file = devices::to_file(response.config.unwrap_or_default()).map_err(Failure::Usage)?;
             let toml = toml::to_string(&file).map_err(|error| Failure::Usage(error.to_string()))?;
-            Ok(app.out.show(&file, |_| toml)?)
+            app.out.show(&file, |_| toml)?;
+            Failure::if_stale(response.header.as_ref())
         }
         FenceAction::List => {
             let (recovery, is_above) = (app.recovery().await?, app.is_cluster_of_clusters().await);

@@ -202,7 +202,8 @@ async fn show(mut app: App, args: ShowArgs) -> Result<(), Failure> {
         let response = app.client.services().await?;
         let toml = to_toml(find_service(&response.services, &args.name)?)?;
         let text = if app.out.is_terminal() { escape_lines(&toml) } else { toml };
-        return Ok(app.out.verbatim(|out| out.text(&text))?);
+        app.out.verbatim(|out| out.text(&text))?;
+        return Failure::if_stale(response.header.as_ref());
     }
     let Services { defined: response, recovery } = read_services(&app).await?;
     let defined = find_service(&response.services, &args.name)?;

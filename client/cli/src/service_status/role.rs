@@ -7,6 +7,14 @@ use crate::formatting::times;
 
 const SUFFIX: &str = ":promoted";
 
+/// Returns `min_ready` of a single role. With synchronous replication, its default is all instances but one.
+fn min_ready(service: &v1::Service, promoted: &v1::Promotion) -> u32 {
+    match (promoted.min_ready, promoted.replication(), service.placement.as_ref().and_then(|all| all.count)) {
+        (0, v1::Replication::Synchronous, Some(v1::placement::Count::Instances(all))) => all.saturating_sub(1),
+        (given, ..) => given,
+    }
+}
+
 /// Returns the name of a service's role.
 pub fn role_name(service: &str) -> String {
     format!("{service}{SUFFIX}")
@@ -111,7 +119,7 @@ impl<'a> RoleStatus<'a> {
             unplaced: recovery.unplaced.iter().filter(|entry| entry.service == name).collect(),
             unfenced: recovery.fencing.iter().filter(may_have_role).collect(),
             wanted,
-            needed_scores: with_score.map(|promoted| promoted.min_ready.max(1) as usize),
+            needed_scores: with_score.map(|promoted| min_ready(service, promoted).max(1) as usize),
             is_manual: service.failover() == v1::Failover::Manual,
         })
     }
