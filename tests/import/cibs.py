@@ -196,6 +196,9 @@ class Generator:
             self.resource_sets(self.add(constraints, "rsc_order", kind=kind))
             return
         first, then = self.random.sample(self.resources, 2)
+        # Pacemaker 2.1.5 loses a mandatory order that follows an optional one for the same resources.
+        if constraints.find(f"rsc_order[@first='{first}'][@then='{then}']") is not None:
+            return
         element = self.add(constraints, "rsc_order", first=first, then=then, kind=kind)
         if first in self.promotable and self.chance(0.7):
             element.attrib.update({"first-action": "promote", "then-action": "start"})
