@@ -519,6 +519,10 @@ postgres_test_that_has_confirmed_rows_alone_is_waited_for() {
   set_on "$old" 'default_transaction_read_only = on'
   await says "$old.*confirms no write: default_transaction_read_only" q status
   set_on "$old" 'default_transaction_read_only = off'
+  await sql "$old" 'create unlogged table if not exists u as select 1'
+  await says "$old.*would lose the rows of its unlogged tables" q status
+  not q service switchover pg --dry-run
+  sql "$old" 'drop table u'
   await sql "$old" 'alter database template1 set synchronous_commit = local'
   await says "$old.*a database or a role has synchronous_commit=local" q status
   await says "$old" q attribute list sole-holder-pg
