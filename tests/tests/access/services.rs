@@ -122,7 +122,8 @@ async fn a15_definition_needs_operate_on_each_service_it_affects() {
     let (cluster, fixture) = (enforced_cluster(1, rules).await, ServiceFixture::default());
     let (n1, db) = (cluster.agent("n1"), || vec!["db".to_owned()]);
     define(&root(n1), v1::Service { ticket: "shop".into(), ..fixture.single("db") }, false).await.unwrap();
-    let own = service(&fixture, "own", "nobody", "");
+    let accept_risks = vec![v1::Risk::RunsTwice.into(), v1::Risk::FallingTokens.into()];
+    let own = v1::Service { accept_risks, ..service(&fixture, "own", "nobody", "") };
     let placed = |placement| v1::Service { placement: Some(placement), ..own.clone() };
     let (team, trusted) = (client(n1, "team").await, client(n1, "trusted").await);
     for service in [

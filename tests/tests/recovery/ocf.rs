@@ -120,7 +120,8 @@ async fn ocf_start_ignores_notify_and_reports_failures() {
     fs::write(folder.join("hasty"), "").unwrap();
     // This resource agent lacks a parameter, and reports that for every action.
     let misconfigured = v1::OcfAgent { agent: "test:Lacks".to_owned(), ..<_>::default() };
-    let misconfigured = v1::Service { kind: Some(Kind::Ocf(misconfigured)), ..ocf_service(folder, "lacks", 1) };
+    let mut misconfigured = v1::Service { kind: Some(Kind::Ocf(misconfigured)), ..ocf_service(folder, "lacks", 1) };
+    misconfigured.set_fencing(v1::Fencing::None);
     install_agent(folder, "Lacks", "#!/bin/sh\necho 'ocf-exit-reason:no database is given' >&2\nexit 6\n");
     let missing = v1::OcfAgent { agent: "test:Nothing".to_owned(), ..<_>::default() };
     let missing = v1::Service { kind: Some(Kind::Ocf(missing)), ..ocf_service(folder, "missing", 1) };
@@ -173,5 +174,6 @@ async fn monitor_uses_its_timeout_and_failure_limit() {
         v1::Service { health: Some(health), monitor_timeout: millis(44_000), ..ocf_service(folder, "one", 1) };
     apply(cluster.agent("n1"), vec![service]).await.unwrap();
     wait_until("a stop", async || calls(folder).iter().any(|call| call.starts_with("stop"))).await;
-    assert_eq!(calls(folder)[1..4], ["monitor one 44000 100"; 3]);
+    let after_probes = Vec::from_iter(calls(folder).into_iter().skip_while(|call| !call.starts_with("start")));
+    assert_eq!(after_probes[1..4], ["monitor one 44000 100"; 3]);
 }
