@@ -66,10 +66,18 @@ impl Primary {
     /// Returns the record that follows from the reports.
     fn current_handover(&self, role: &ServiceName) -> Option<HandoverRecord> {
         let (replicas, _) = self.single_role_with_score(role)?;
-        let record = self.reported_handover(role, replicas)?;
-        let departs = self.members.get(&record.node).is_some_and(|member| member.host.leaving || self.shuts_down);
-        let stops = departs && !self.catalog.is_maintained(replicas, &record.node);
-        Some(if stops { HandoverRecord { kind: HandoverKind::Stop, ..record } } else { record })
+        let stops = |node: &NodeName| {
+            self.members.get(node).is_some_and(|member| member.host.leaving || self.shuts_down)
+                && !self.catalog.is_maintained(replicas, node)
+        };
+        let record = self.reported_handover(role, replicas);
+        // An agent that leaves just after its promotion may have been the primary, and has not recorded that promotion.
+        let may_be_outdated = self.ready_node(role).is_none()
+            && self.forced_targets(role).next().is_none()
+            && record.as_ref().is_none_or(|record| self.active_nodes(replicas).contains(&record.node));
+        let unrecorded = self.former_holders(replicas).into_iter().filter(|_| may_be_outdated);
+        let last = unrecorded.chain(record.as_ref().map(|record| record.node.clone())).find(stops);
+        last.map(|node| HandoverRecord { node, kind: HandoverKind::Stop }).or(record)
     }
 
     fn reported_handover(&self, role: &ServiceName, replicas: &ServiceName) -> Option<HandoverRecord> {
