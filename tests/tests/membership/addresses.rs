@@ -40,6 +40,7 @@ async fn dns_server() -> SocketAddr {
 async fn advertised_names_are_looked_up_at_the_configured_dns_server() {
     let mut plan =
         Plan::new(3).with_quorum().flags(&LONG_TIMEOUTS).flags(&["--dns-server", &dns_server().await.to_string()]);
+    plan = plan.flags(&["--unsafe-form-at-start=on"]);
     let with_host_name = |address: &str| address.replace("127.0.0.1", "pod.svc.test");
     let seed = with_host_name(&plan.specs()[0].peers[0].1);
     for spec in plan.specs() {

@@ -22,17 +22,16 @@ impl Database {
     async fn start(scores: [i64; 3], first: &str) -> Self {
         let database = Self { fixture: ServiceFixture::default(), cluster: plan(3).form_quorate().await };
         ALL.into_iter().zip(scores).for_each(|(node, score)| database.set_score(node, score));
-        apply(database.cluster.agent("n1"), database.definitions(3)).await.unwrap();
+        apply(database.cluster.agent("n1"), database.definitions()).await.unwrap();
         database.wait_for_role(&ALL, first).await;
         database
     }
 
-    fn definitions(&self, min_ready: u32) -> Vec<v1::Service> {
+    fn definitions(&self) -> Vec<v1::Service> {
         let folder = self.fixture.file("");
         let script = |text: &str| format!("cd {folder}; N=$QUORATE_NODE; {text}");
         let command = |text: &str| ["/bin/sh", "-c", &script(text)].map(str::to_owned).to_vec();
         let promoted = v1::Promotion {
-            min_ready,
             replication: v1::Replication::Synchronous.into(),
             promote: command(
                 "[ -e refuse-$N ] && echo refuse $N >> log && exit 1
@@ -57,7 +56,7 @@ impl Database {
         vec![db, v1::Service { placement, ..self.fixture.single("vip") }]
     }
 
-    /// Lets two replicas suffice for a promotion. Both reach a score of n1, which then returns to 9.
+    /// Gets the replicas in sync. Both reach a score of n1, which then returns to 9.
     async fn allow_failover(&self) {
         self.set_score("n1", 0);
         let is_in_sync = |now: &v1::Recovery| {
@@ -65,7 +64,6 @@ impl Database {
         };
         self.cluster.recovered(&ALL, is_in_sync).await;
         self.set_score("n1", 9);
-        apply(self.cluster.agent("n1"), self.definitions(2)).await.unwrap();
     }
 
     /// Sets a score. A command that runs meanwhile must not read an empty file.

@@ -286,7 +286,7 @@ async fn operator_moves_ticket_after_loss_of_one_of_two_sites() {
     // The state of the lost site is lost, too.
     let reserved = above.run(&["--at", LEVEL, "free", "--yes", "_quorate/services/shop/0"]).await;
     assert!(reserved.stderr.contains("--all-reserved"), "{reserved:?}");
-    above.stdout(&["--at", LEVEL, "free", "--all-reserved", "--yes"]).await;
+    above.stdout(&["--at", LEVEL, "free", "--all-reserved", "--yes", "--confirm-manual-failover"]).await;
     shop.wait_for_run_in(other).await;
 
     // The lost site returns as a new member, without its old state.

@@ -10,6 +10,8 @@ use quorate_tests::{
 
 use crate::sites::support::{THREE_SITES, TICKET, cli};
 
+const ACCEPT: &str = "\naccept_risks = ['runs-twice']";
+
 #[tokio::test(flavor = "multi_thread")]
 async fn h10_ticket_waits_for_the_process_of_a_removed_service() {
     let (sites, shop) = (Sites::form(&THREE_SITES).await, TicketService::default());
@@ -170,8 +172,8 @@ async fn h3_renamed_ticket_waits_for_the_proof_of_its_earlier_name() {
     let (mut sites, shop) = (Sites::form(&THREE_SITES).await, TicketService::default());
     let (paris, file) = (lose_site_with_fencing(&mut sites, &shop).await, shop.file("new.toml"));
     let apply = ["service", "apply", "--prune", "--yes", file.to_str().unwrap()];
-    fs::write(&file, format!("[services.db]\ncommand = ['sh', '-c', {:?}]\nticket = 'new'", shop.script("paris")))
-        .unwrap();
+    let service = format!("[services.db]\ncommand = ['sh', '-c', {:?}]\nticket = 'new'", shop.script("paris"));
+    fs::write(&file, service + ACCEPT).unwrap();
     paris.stdout(&apply).await;
     fs::write(&file, format!("[tickets.new]\n{TICKET}")).unwrap();
     paris.stdout(&[&["--at", LEVEL], &apply[..]].concat()).await;
@@ -189,7 +191,7 @@ async fn h10_new_ticket_of_a_service_waits_for_its_failed_stop() {
     let (paris, file) = (cli(&sites, "paris"), shop.file("new.toml"));
     let apply = ["service", "apply", "--yes", file.to_str().unwrap()];
     for (site, kind) in [("berlin", "ocf.agent = 'test:Disk'"), ("paris", "command = ['sleep', '600']")] {
-        fs::write(&file, format!("[services.disk]\nticket = 'new'\n{kind}")).unwrap();
+        fs::write(&file, format!("[services.disk]\nticket = 'new'\n{kind}{ACCEPT}")).unwrap();
         cli(&sites, site).stdout(&apply).await;
     }
     paris.wait_for_output(&["status"], "disk has failed to stop").await;
@@ -209,8 +211,10 @@ async fn h10_ticket_waits_for_a_later_member_of_its_group() {
     fs::copy(resource.with_extension(""), &flag).unwrap();
     let late = "[services.late]\nocf.agent = 'test:Late'\nplacement.with = 'db'\nfencing = 'required'";
     fs::write(&file, late).unwrap();
-    let plan = berlin.stdout(&["service", "apply", "--yes", "--wait", file.to_str().unwrap()]).await;
-    assert!(plan.contains("give it ticket = \"shop\" too"), "{plan}");
+    let apply = ["service", "apply", "--yes", "--wait", file.to_str().unwrap()];
+    berlin.run(&apply).await.assert_exit(2, "give it ticket = \"shop\" too");
+    fs::write(&file, format!("{late}{ACCEPT}")).unwrap();
+    berlin.stdout(&apply).await;
     berlin.wait_for_output(&["--at", LEVEL, "fence", "list"], "shop/0").await;
     berlin.stdout(&["--at", LEVEL, "service", "move", "shop", "paris"]).await;
     cli(&sites, "paris").wait_for_output(&["status"], "service late has failed to stop").await;

@@ -108,7 +108,7 @@ async fn restarted_site_never_lists_empty_tickets() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn plan_warns_of_late_fencing_and_of_a_service_that_leaves_its_ticket() {
+async fn plan_warns_of_late_fencing_and_refuses_a_service_that_leaves_its_ticket() {
     let sites = Sites::form(&THREE_SITES).await;
     let shop = open_shop(&sites, "").await;
     let file = shop.file("db.toml");
@@ -117,13 +117,15 @@ async fn plan_warns_of_late_fencing_and_of_a_service_that_leaves_its_ticket() {
         (
             "berlin",
             "ticket = 'shop'\n[services.ip]\nticket = 'shop'\nocf.agent = 'test:Address'",
-            "another site starts it too",
+            "ip waits for the return of a lost site",
         ),
-        ("paris", "", "another site still runs it under the ticket shop"),
     ] {
         fs::write(&file, format!("[services.db]\ncommand = ['sleep', '600']\n{keys}")).unwrap();
         cli(&sites, site).wait_for_output(&["service", "apply", "--dry-run", file.to_str().unwrap()], expected).await;
     }
+    fs::write(&file, "[services.db]\ncommand = ['sleep', '600']").unwrap();
+    let plan = cli(&sites, "paris").run(&["service", "apply", "--dry-run", file.to_str().unwrap()]).await;
+    plan.assert_exit(2, "another site still runs it under the ticket shop");
 }
 
 #[tokio::test(flavor = "multi_thread")]
