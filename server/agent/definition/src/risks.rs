@@ -25,6 +25,11 @@ pub fn uses_named_risks(from: &v1::Service) -> bool {
 pub fn hazards(from: &v1::Service) -> Vec<Hazard> {
     let Some(promoted) = &from.promoted else { return Vec::new() };
     let mut hazards = Vec::from_iter(low_min_ready(from, promoted).map(|text| (Risk::LostWrites, text)));
+    if !from.ticket.is_empty() && !promoted.score.is_empty() && promoted.replication() != v1::Replication::Asynchronous
+    {
+        let text = "its ticket can move to a site that lacks writes: set promoted.replication = \"asynchronous\"";
+        hazards.push((Risk::LostWrites, text.into()));
+    }
     if let Some(Kind::Ocf(agent)) = &from.kind
         && let Ok((_, kind)) = ocf::name(&agent.agent)
     {
@@ -96,6 +101,16 @@ mod tests {
         assert_eq!(with("heartbeat:redis", Asynchronous), [Risk::LostWrites, Risk::SeveralPrimaries]);
         assert_eq!(with("own:db", Unspecified), [Risk::LostWrites]);
         assert_eq!([with("own:db", Asynchronous), with("pacemaker:Stateful", Unspecified)].concat(), []);
+    }
+
+    #[test]
+    fn role_under_a_ticket_cannot_promise_all_writes() {
+        let count = |replication: v1::Replication| {
+            let promoted =
+                v1::Promotion { score: vec!["score".into()], replication: replication.into(), ..<_>::default() };
+            hazards(&v1::Service { ticket: "shop".into(), promoted: Some(promoted), ..<_>::default() }).len()
+        };
+        assert_eq!([Unspecified, Synchronous, Asynchronous].map(count), [1, 1, 0]);
     }
 
     #[test]

@@ -225,7 +225,7 @@ impl Primary {
                 active: election.map_or_else(|| self.active_nodes(name), |election| election.active.clone()),
                 promoted: self.promoted_nodes(&name.role()),
                 election: election.map(|RunningElection { order, .. }| Election {
-                    is_won: order.is_won && self.is_in_sync_set_recorded(name),
+                    is_won: order.is_won && self.is_election_recorded(name),
                     ..order.clone()
                 }),
             }
@@ -245,7 +245,7 @@ impl Primary {
         let may_lag = election.is_repeated || self.roles.switchovers.contains_key(slot);
         if !election.order.is_won && may_lag && self.is_behind(election) {
             return Some("it catches up with another replica".into());
-        } else if election.order.is_won && !self.is_in_sync_set_recorded(replicas) {
+        } else if election.order.is_won && !self.is_election_recorded(replicas) {
             return Some("the voters have yet to record its election".into());
         }
         let is_pending =

@@ -18,7 +18,10 @@ use crate::{
         attributes::{Attribute, AttributeKey},
         catalog::Catalog,
     },
-    recovery::placement::{PlacementFacts, of_service},
+    recovery::{
+        failover_wait::awaits_last_primary,
+        placement::{PlacementFacts, of_service},
+    },
     types::{Instant, NodeName, Reach, ServiceName, Slot, service::Replication},
     wire::UnitState,
 };
@@ -71,6 +74,11 @@ impl Primary {
                 && !self.catalog.is_maintained(replicas, node)
         };
         let record = self.reported_handover(role, replicas);
+        if let Some(node) = self.next_sole_holder(replicas) {
+            let new = HandoverRecord { node: node.clone(), kind: HandoverKind::Unplanned };
+            let record = record.filter(|record| record.node == *node).unwrap_or(new);
+            return Some(if stops(node) { HandoverRecord { kind: HandoverKind::Stop, ..record } } else { record });
+        }
         // An agent that leaves just after its promotion may have been the primary, and has not recorded that promotion.
         let may_be_outdated = self.ready_node(role).is_none()
             && self.forced_targets(role).next().is_none()
@@ -78,6 +86,21 @@ impl Primary {
         let unrecorded = self.former_holders(replicas).into_iter().filter(|_| may_be_outdated);
         let last = unrecorded.chain(record.as_ref().map(|record| record.node.clone())).find(stops);
         last.map(|node| HandoverRecord { node, kind: HandoverKind::Stop }).or(record)
+    }
+
+    /// Returns the node whose replica is being promoted, if no other will be known to have its writes.
+    fn next_sole_holder<'a>(&'a self, replicas: &'a ServiceName) -> Option<&'a NodeName> {
+        let role = self.catalog.services.get(replicas)?.role().filter(|role| awaits_last_primary(role))?;
+        let election = self.roles.elections.get(replicas).filter(|election| election.order.is_won);
+        let mut starting = self.units_in(&role.name, &[UnitState::Starting]).filter(|(unit, _)| !unit.safety.is_stray);
+        election.map(|election| &election.order.candidate).or_else(|| Some(starting.next()?.1))
+    }
+
+    /// Returns whether the attributes allow a promotion, whose node may be lost with its first write.
+    pub(super) fn is_election_recorded(&self, replicas: &ServiceName) -> bool {
+        let recorded = HandoverRecord::read(&self.catalog, &replicas.role()).map(|record| record.node);
+        self.is_in_sync_set_recorded(replicas)
+            && self.next_sole_holder(replicas).is_none_or(|node| recorded.as_ref() == Some(node))
     }
 
     fn reported_handover(&self, role: &ServiceName, replicas: &ServiceName) -> Option<HandoverRecord> {

@@ -96,8 +96,7 @@ impl Primary {
         InSyncSet::parse(self.catalog.attributes.value(&AttributeKey::in_sync(replicas)).unwrap_or_default())
     }
 
-    /// Returns whether the attribute has the current nodes. A promotion waits for that, since its node may be lost
-    /// with its first write.
+    /// Returns whether the attribute has the current nodes.
     pub(super) fn is_in_sync_set_recorded(&self, replicas: &ServiceName) -> bool {
         self.in_sync_set(replicas).nodes == self.recorded_in_sync_set(replicas).nodes
     }

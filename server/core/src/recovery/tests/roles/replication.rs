@@ -103,3 +103,21 @@ fn p7_only_a_declared_replication_gives_up_a_primary_that_keeps_failing() {
     };
     assert_eq!(ALL.map(after_failures), ["", "n2", "n2"]);
 }
+
+#[test]
+fn p7_promotion_waits_until_its_node_is_recorded() {
+    for is_forced in [false, true] {
+        let mut cluster = with_replication(Unknown);
+        cluster.run_with_scores([9; 3], 2);
+        let request = Switchover { service: name("db"), from: None, to: Some(node("n2")), is_forced };
+        cluster.direct(Directive::SwitchOver(request)).unwrap();
+        let is_promoted = (0..50).any(|_| {
+            cluster.report_scores([9; 3]);
+            cluster.advance(100);
+            cluster.write_record();
+            cluster.take_promotions() == ["n2"]
+        });
+        let record = cluster.catalog.attributes.value(&AttributeKey::handover(&name("db").role()));
+        assert_eq!((is_promoted, record), (true, Some("n2")));
+    }
+}
