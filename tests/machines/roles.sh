@@ -567,7 +567,7 @@ redis_test_script_ranks_a_primary_first_that_has_refused_its_stamps() {
 }
 
 redis_test_script_ranks_a_crashed_primary_above_its_replicas() {
-  local score
+  local score last_write
   role() { on n1 sh "$R/redis-role" "$@"; }
   install_redis_role
   own_folder /var/lib/redis redis
@@ -580,11 +580,16 @@ redis_test_script_ranks_a_crashed_primary_above_its_replicas() {
   on n1 pkill -f 'redis-role start'
   on n1 redis-cli -r 100 incr key
   score=$(role score)
-  on n1 pkill -KILL redis-server
-  await not on n1 pgrep redis-server
-  role start &
-  await role ready
-  (($(role score) >= score))
+  for last_write in 'incr key' flushall; do
+    on n1 redis-cli <<<"$last_write"
+    on n1 pkill -KILL redis-server
+    await not on n1 pgrep redis-server
+    role start &
+    await role ready
+    (($(role score) >= score))
+  done
+  on n1 redis-cli config set replica-read-only no
+  exits 1 'would accept writes' role score
 }
 
 redis_test_script_keeps_its_time_running_after_a_clock_was_set_back() {
