@@ -28,10 +28,14 @@ async fn free_all(mut app: App, args: &FreeArgs) -> Result<(), Failure> {
         "All reserved locks, elections and names will be free at once. If former holders still run, two programs may \
          act on the same data."
             .to_owned();
-    // The list is optional, so the command works without a primary, and without the right to see services.
-    let recovery = app.recovery().await.unwrap_or_default();
-    let manual = recovery.instances.iter().filter(|instance| awaits_operator(instance));
-    let manual: Vec<_> = manual.map(|instance| format!("{}/{}", instance.service, instance.instance)).collect();
+    // The command also works without a primary, and without the right to see services.
+    let manual = app.recovery().await.map_or_else(
+        |_| vec!["any service, since they cannot be listed".to_owned()],
+        |recovery| {
+            let manual = recovery.instances.iter().filter(|instance| awaits_operator(instance));
+            manual.map(|instance| format!("{}/{}", instance.service, instance.instance)).collect()
+        },
+    );
     if !manual.is_empty() {
         let text = escape(&format!("this also confirms the manual failover of {}", manual.join(", ")));
         question += &format!(" Note that {text}.");
