@@ -265,7 +265,8 @@ roles_test_two_primaries_become_one_only_by_their_scores() {
     echo "[services.db]
       $(daemon db)
       placement.instances = 3
-      promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'cat $R/\$QUORATE_NODE.score'], count = $1, min_ready = 3 }"
+      promoted = { promote = ['true'], demote = ['true'], score = ['sh', '-c', 'cat $R/\$QUORATE_NODE.score'], count = $1, min_ready = 3 }
+      accept_risks = ['several-primaries']"
   }
   start_cluster
   echo 3 >"$R/n1.score" && echo 2 >"$R/n2.score" && echo 1 >"$R/n3.score"

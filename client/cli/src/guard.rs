@@ -12,10 +12,11 @@
 //! | both are killed | the kernel, but not the processes that the command has started |
 
 use std::ffi::{OsStr, OsString};
-use std::io;
+use std::io::{self, Write as _};
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Command, ExitCode};
+use std::time::Duration;
 
 use futures_util::future::OptionFuture;
 use procfs_core::{FromRead as _, process::Stat};
@@ -34,6 +35,10 @@ const EXEC_MODE: &str = "exec";
 pub const KILL_SIGNAL: Signal = Signal::USR2;
 /// The exit code of a guard that has killed its command, as after SIGKILL.
 pub const KILLED_EXIT_CODE: u8 = 137;
+/// Interval of the checks for processes that a command has left.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Number of these checks after which the user is told.
+const ROUNDS_BEFORE_NOTE: u64 = 20;
 
 /// Builds the guard process for a command. With `grouped`, the command gets its own process group.
 pub fn guard_command(command: &[OsString], grouped: bool, deadline: Option<PathBuf>) -> io::Result<Command> {
@@ -116,10 +121,12 @@ impl Guard {
             tokio::select! {
                 biased;
                 status = child.wait() => {
-                    if is_terminating {
+                    let code = exit_code(status?);
+                    if is_terminating || code != 0 {
                         kill_all();
+                        return Ok(code);
                     }
-                    return Ok(exit_code(status?));
+                    break;
                 }
                 _ = kill.recv() => {
                     // `kill_all` also reaps the command, so its exit status is lost.
@@ -137,6 +144,15 @@ impl Guard {
                 },
             }
         }
+        // What the command has left behind may still do its work, so the grant lasts until that has ended.
+        tokio::select! {
+            () = wait_for_children() => return Ok(0),
+            _ = kill.recv() => {}
+            Some(()) = OptionFuture::from(deadline.as_mut().map(Receiver::expired)) => {}
+            _ = signals.next() => {}
+        }
+        kill_all();
+        Ok(KILLED_EXIT_CODE)
     }
 
     /// Makes the kernel send a signal to this process when its parent ends.
@@ -159,6 +175,18 @@ impl Guard {
             ))
         };
         self.deadline.as_deref().map(Receiver::open).transpose().map_err(explain)
+    }
+}
+
+/// Waits until all descendants have ended, and says so if that takes long.
+async fn wait_for_children() {
+    for round in 0_u64.. {
+        let children = running_children();
+        let Some(first) = children.first() else { return };
+        if round == ROUNDS_BEFORE_NOTE {
+            let _ = writeln!(io::stderr(), "note: the command has ended; waiting for its process {first}");
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 

@@ -72,3 +72,17 @@ async fn s1_command_ends_without_help_of_quorate_or_guard() {
     send_signal("CONT", holder.quorate.id().unwrap());
     wait_until("its worker is gone", async || !is_running(holder.worker)).await;
 }
+
+#[tokio::test]
+async fn s1_grant_lasts_until_the_processes_of_its_command_have_ended() {
+    let (_cluster, cli) = single_node().await;
+    let folder = tempfile::tempdir().unwrap();
+    let file = |name: &str| folder.path().join(name).display().to_string();
+    for (line, name) in [("lock a", "lock"), ("once b --every 100years", "once")] {
+        let script = format!("(sleep 1; echo done >{}) >/dev/null 2>&1 &", file(name));
+        cli.stdout(&args(line, &script)).await;
+        assert_eq!(fs::read_to_string(file(name)).unwrap(), "done\n");
+    }
+    let failed = cli.run(&args("lock a", "sleep 600 >/dev/null 2>&1 & echo $!; exit 3")).await;
+    assert_eq!((failed.code, is_running(failed.stdout.trim().parse().unwrap())), (3, false));
+}

@@ -25,6 +25,11 @@ pub fn uses_named_risks(from: &v1::Service) -> bool {
 pub fn hazards(from: &v1::Service) -> Vec<Hazard> {
     let Some(promoted) = &from.promoted else { return Vec::new() };
     let mut hazards = Vec::from_iter(low_min_ready(from, promoted).map(|text| (Risk::LostWrites, text)));
+    if promoted.count > 1 && !promoted.score.is_empty() {
+        let text =
+            "each promoted instance confirms writes of its own, which the others may never get: remove promoted.count";
+        hazards.push((Risk::SeveralPrimaries, text.into()));
+    }
     if !from.ticket.is_empty() && !promoted.score.is_empty() && promoted.replication() != v1::Replication::Asynchronous
     {
         let text = "its ticket can move to a site that lacks writes: set promoted.replication = \"asynchronous\"";
@@ -111,6 +116,12 @@ mod tests {
             hazards(&v1::Service { ticket: "shop".into(), promoted: Some(promoted), ..<_>::default() }).len()
         };
         assert_eq!([Unspecified, Synchronous, Asynchronous].map(count), [1, 1, 0]);
+    }
+
+    #[test]
+    fn several_holders_of_data_are_a_hazard() {
+        let change = |promoted: &mut v1::Promotion| (promoted.count, promoted.score) = (2, vec!["score".into()]);
+        assert_eq!(risks("own:db", 3, change), [Risk::SeveralPrimaries]);
     }
 
     #[test]

@@ -33,7 +33,10 @@ impl core::fmt::Display for FailoverWait {
                 "the return of its lost node, or `quorate fence confirm NODE`. A watchdog or a fence device ends that wait \
                  by itself: see `quorate fence apply --help`"
             }
-            Self::Proof => "the fence device or the watchdog of its lost node",
+            Self::Proof => {
+                "the fence device or the watchdog of its lost node. If that node has none, it waits for its return, or \
+                 for `quorate fence confirm NODE`"
+            }
             Self::ProofOfSite => "the return of a lost site with its ticket, or `quorate --at CLUSTER fence confirm SITE`",
             Self::LastPrimary => {
                 "the data of its last primary, or `quorate service switchover NAME --force`. To fail over without \

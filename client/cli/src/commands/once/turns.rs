@@ -20,9 +20,9 @@ use crate::commands::held_session::{HeldSession, with_session};
 use crate::commands::retry::retry_while;
 use crate::edits::{changed_at, delete, put};
 use crate::failure::Failure;
+use crate::fences;
 use crate::formatting::{escape, system_time};
 use crate::signals::Signals;
-use crate::{fences, guard};
 
 /// Environment variable that passes the job's name to the command.
 const JOB_NAME_VARIABLE: &str = "QUORATE_ONCE";
@@ -171,12 +171,9 @@ impl Candidate<'_> {
         if !session.is_live() {
             return Err(Failure::Lost(format!("{subject} was lost before its command was started")));
         }
-        let unrelated = guard::running_children();
         let exit = held.hold(&subject, &self.args.command, &[(JOB_NAME_VARIABLE, self.args.name.clone()), fence]).await;
         // Many programs exit with 0 when a signal asks them to stop.
         if let Some(failure) = exit.err().or(held.interruption.map(Failure::Interrupted)) {
-            // The next machine must not run beside the children of this run.
-            guard::kill_all_except(&unrelated);
             return Err(failure);
         }
         // Deleting the marker needs no session. This machine must try for longer than the others wait.

@@ -1,5 +1,7 @@
 //! Refuses definitions that may do harm in this cluster, unless they accept that risk by name (U10).
 
+use std::sync::Arc;
+
 use quorate_agent_definition::{self as definition, Hazard};
 use quorate_core::{
     database::catalog::Catalog,
@@ -36,6 +38,8 @@ pub(super) fn of_change(before: &Catalog, after: &Catalog, service: &Service) ->
         before.services.get(&service.name).and_then(|old| left_ticket(before.ticket_of(old)?, after, service)),
         before.services.get(&service.name).and_then(|old| falling_tokens(old, service)),
         before.services.get(&service.name).and_then(|old| growth(old, service)),
+        before.services.get(&service.name).and_then(|old| lost_role(old, service)),
+        second_name(after, service),
         left_storage(before, after, service),
     ];
     let all = definition::hazards(&definition::message(service)).into_iter().chain(of_change.into_iter().flatten());
@@ -98,6 +102,33 @@ fn growth(old: &Service, new: &Service) -> Option<Hazard> {
         );
         (Risk::LostWrites, text)
     })
+}
+
+/// Returns whether a service has a role whose scores tell which instance has the data.
+pub(super) fn has_score(service: &Service) -> bool {
+    service.role().and_then(|role| role.as_role()).is_some_and(|(_, rules)| rules.has_score_command)
+}
+
+/// Returns the hazard of a database whose copies are no longer compared.
+fn lost_role(old: &Service, new: &Service) -> Option<Hazard> {
+    const TEXT: &str = "without promoted.score, it may run on a copy that lacks writes: keep that key";
+    (has_score(old) && !has_score(new)).then(|| (Risk::LostWrites, TEXT.into()))
+}
+
+/// Returns the hazard of a database that another service runs too, as after a rename that has left the old name.
+fn second_name(catalog: &Catalog, service: &Service) -> Option<Hazard> {
+    let identity = |service: &Service| {
+        let (message, placement) = (definition::message(service), &service.placement);
+        let nodes = (placement.selector.clone(), placement.only_preferred.then(|| placement.preferred.clone()));
+        (message.kind, message.secrets, message.promoted.map(|promoted| promoted.score), nodes)
+    };
+    let own = has_score(service).then(|| identity(service))?;
+    let is_same = |other: &&Arc<Service>| other.name != service.name && has_score(other) && identity(other) == own;
+    let other = &catalog.definitions().find(is_same)?.name;
+    Some((
+        Risk::RunsTwice,
+        format!("{other} runs the same database on the same nodes: to rename it, remove {other} first"),
+    ))
 }
 
 /// Returns the hazard of a service that leaves a group with storage, as when it is applied without the list of the group.

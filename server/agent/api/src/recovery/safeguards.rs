@@ -63,13 +63,10 @@ impl RecoveryRpc {
     /// Refuses the first score command of a service with `every_member` while a node is absent. Its first promotion compares only
     /// the members, and the absent node may have the most data (P4).
     pub(super) async fn check_first_scores(&self, database: &Database, after: &Catalog) -> Result<(), ApiError> {
-        let has_score = |service: &Service| {
-            service.role().and_then(|role| role.as_role()).is_some_and(|(_, rules)| rules.has_score_command)
-        };
         let is_first = |service: &&Arc<Service>| {
             service.placement.count == Count::Every
-                && has_score(service)
-                && database.rules.catalog.services.get(&service.name).is_none_or(|old| !has_score(old))
+                && risks::has_score(service)
+                && database.rules.catalog.services.get(&service.name).is_none_or(|old| !risks::has_score(old))
         };
         let services = Vec::from_iter(after.services.values().filter(is_first));
         if services.is_empty() {
