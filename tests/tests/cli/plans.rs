@@ -1,4 +1,4 @@
-//! Tests of what plans and rollbacks warn of and refuse, on one node.
+//! Tests of what plans and rollbacks warn of and refuse.
 
 use crate::cli::{operator::Operator, support::send_signal};
 
