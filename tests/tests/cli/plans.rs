@@ -187,4 +187,6 @@ async fn u10_database_keeps_its_score_and_has_one_name() {
     op.apply(&database("db")).await;
     op.plan(&database("copy")).await.exits(2).says("db runs the same database*runs-twice");
     op.plan("services.db = { $SLEEP }").await.exits(2).says("a copy that lacks writes*lost-writes");
+    let everywhere = database("db").replace("instances = 2", "every_member = true");
+    op.plan(&everywhere).await.exits(2).says("would restart at once*lost-writes");
 }

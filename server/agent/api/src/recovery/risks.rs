@@ -39,6 +39,7 @@ pub(super) fn of_change(before: &Catalog, after: &Catalog, service: &Service) ->
         before.services.get(&service.name).and_then(|old| falling_tokens(old, service)),
         before.services.get(&service.name).and_then(|old| growth(old, service)),
         before.services.get(&service.name).and_then(|old| lost_role(old, service)),
+        before.services.get(&service.name).and_then(|old| full_restart(before, old, service)),
         second_name(after, service),
         left_storage(before, after, service),
     ];
@@ -113,6 +114,14 @@ pub(super) fn has_score(service: &Service) -> bool {
 fn lost_role(old: &Service, new: &Service) -> Option<Hazard> {
     const TEXT: &str = "without promoted.score, it may run on a copy that lacks writes: keep that key";
     (has_score(old) && !has_score(new)).then(|| (Risk::LostWrites, TEXT.into()))
+}
+
+/// Returns the hazard of a change that ends all instances of a database at once. No new one then catches up with an old one.
+fn full_restart(catalog: &Catalog, old: &Service, new: &Service) -> Option<Hazard> {
+    const TEXT: &str =
+        "all its instances would restart at once, so none could catch up with its primary: stop it first";
+    (has_score(old) && old.is_exclusive() != new.is_exclusive() && catalog.is_wanted(&old.name))
+        .then(|| (Risk::LostWrites, TEXT.into()))
 }
 
 /// Returns the hazard of a database that another service runs too, as after a rename that has left the old name.
