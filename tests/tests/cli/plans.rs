@@ -181,12 +181,12 @@ async fn signals_for_a_reload_leave_the_agent_running(op: &Operator) {
 
 #[tokio::test]
 async fn u10_database_keeps_its_score_and_has_one_name() {
-    let op = Operator::new(2).await;
+    let op = Operator::new(3).await;
     let database =
-        |name: &str| format!("services.{name} = {{ $SLEEP, placement.instances = 2, promoted = {{ $ROLE }} }}");
+        |name: &str| format!("services.{name} = {{ $SLEEP, placement.instances = 3, promoted = {{ $ROLE }} }}");
     op.apply(&database("db")).await;
     op.plan(&database("copy")).await.exits(2).says("db runs the same database*runs-twice");
     op.plan("services.db = { $SLEEP }").await.exits(2).says("a copy that lacks writes*lost-writes");
-    let everywhere = database("db").replace("instances = 2", "every_member = true");
+    let everywhere = database("db").replace("instances = 3", "every_member = true");
     op.plan(&everywhere).await.exits(2).says("would restart at once*lost-writes");
 }
