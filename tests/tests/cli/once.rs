@@ -12,7 +12,7 @@ use tokio::{
 };
 
 use crate::cli::operator::Operator;
-use crate::cli::support::{single_node, spawn};
+use crate::cli::support::{send_signal, single_node, spawn};
 
 /// A job whose period does not end during a test.
 fn job(script: &str) -> [&str; 11] {
@@ -289,10 +289,16 @@ async fn waiting_machine_reports_no_success_after_the_record_was_made_again() {
 #[tokio::test]
 async fn signal_before_the_record_reports_the_success() {
     let (cluster, cli) = single_node().await;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let (agent, path) = (cluster.agent("n1").pid(), file.path().display());
+    let script = format!("kill -9 {agent}; read _ _ _ quorate _ </proc/$PPID/stat; echo $PPID $quorate >{path}");
+    let (run, read) = (spawn(&cli, &job(&script)), || std::fs::read_to_string(&file).unwrap());
+    wait_until("the command runs", async || read().ends_with('\n')).await;
+    let ids: Vec<u32> = read().split_whitespace().map(|id| id.parse().unwrap()).collect();
     // The signal comes when quorate has reaped the guard, which is the parent of the shell.
-    let signal = "(while [ -e /proc/$PPID ]; do sleep 0.1; done; kill $quorate) >/dev/null 2>&1 &";
-    let script = format!("kill -9 {}; read _ _ _ quorate _ </proc/$PPID/stat; {signal}", cluster.agent("n1").pid());
-    cli.run(&job(&script)).await.assert_exit(143, "succeeded, but");
+    wait_until("the guard is gone", async || !std::fs::exists(format!("/proc/{}", ids[0])).unwrap()).await;
+    send_signal("TERM", ids[1]);
+    run.await.unwrap().assert_exit(143, "succeeded, but");
 }
 
 /// A proxy that holds the responses back from the first request with `text` until `release` is notified. Then it closes that connection.
