@@ -112,9 +112,9 @@ fn p7_promotion_waits_until_its_node_is_recorded() {
         let request = Switchover { service: name("db"), from: None, to: Some(node("n2")), is_forced };
         cluster.direct(Directive::SwitchOver(request)).unwrap();
         let is_promoted = (0..50).any(|_| {
+            cluster.write_record();
             cluster.report_scores([9; 3]);
             cluster.advance(100);
-            cluster.write_record();
             cluster.take_promotions() == ["n2"]
         });
         let record = cluster.catalog.attributes.value(&AttributeKey::handover(&name("db").role()));
