@@ -7,7 +7,7 @@ steps:
   - {on: a, do: open_session, client: shop, session: s, ttl: 30, save: {token: token}}
   - {on: a, do: acquire, session: s, path: cart/lock, expect: {token: any}}
   - {on: a, do: acquire, session: s, path: vault/lock, fails: {kind: refused, reason: ACCESS_DENIED}}
-  - {on: a, do: view, client: shop, fails: {kind: refused, reason: ACCESS_DENIED}}
+  - {on: a, do: names, client: shop, prefix: cart/, fails: {kind: refused, reason: ACCESS_DENIED}}
   - {on: a, do: release, session: s, path: cart/lock}
   # The right `see` is enough for watches.
   - {on: a, do: connect, client: bank, endpoints: [1], key: $bank}

@@ -18,7 +18,7 @@ async fn open(agent: &Agent) -> v1::OpenSessionResponse {
 
 #[tokio::test]
 async fn c7_read_without_options_has_the_write_before_it() {
-    let cluster = Plan::new(3).form_quorate().await;
+    let mut cluster = Plan::new(3).form_quorate().await;
     for round in 0..90 {
         let (writer, reader) = (cluster.agent(NODES[round % 3]), cluster.agent(NODES[(round + 1) % 3]));
         let value = round.to_string().into_bytes();
@@ -31,6 +31,15 @@ async fn c7_read_without_options_has_the_write_before_it() {
         let get = v1::GetSessionRequest { session_id: open(writer).await.session_id, ..<_>::default() };
         SessionServiceClient::new(reader.channel()).get_session(get).await.unwrap();
     }
+
+    // An agent's own copy is seldom behind here. But only a read of that copy succeeds without the others.
+    cluster.agent_mut("n2").sigkill();
+    cluster.agent_mut("n3").sigkill();
+    cluster.wait_for_minority("n1").await;
+    let mut values = ValueServiceClient::new(cluster.agent("n1").channel());
+    let get = v1::GetValueRequest { path: "k".into(), ..<_>::default() };
+    values.get_value(get.clone()).await.unwrap_err();
+    values.get_value(v1::GetValueRequest { consistency: v1::Consistency::Local.into(), ..get }).await.unwrap();
 }
 
 #[tokio::test]
