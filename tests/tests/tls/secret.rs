@@ -105,6 +105,7 @@ async fn clients_keep_their_ca_when_a_voter_loses_its_disk_or_the_only_voter_res
     cluster.cli(&["n1"]).wait_for_success(&["voters", "pin", "n1"]).await;
     cluster.wait_for_new_primary("n1", "n2").await;
     cluster.stop(&["n2"]).await;
+    assert!(cluster.agent("n2").spec().data.join("authority-key.quorate").exists(), "n2 has deleted the only copy");
     fs::remove_dir(obstacle).unwrap();
     cluster.agent("n1").wait_for_log(&["lacks the key of the cluster's CA, and waits for n2"]).await;
     cluster.agent_mut("n2").restart();

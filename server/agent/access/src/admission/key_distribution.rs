@@ -78,10 +78,11 @@ impl KeyDistributor<'_> {
         }
         if status.voters.iter().all(|voter| voter.name != *me) {
             // The successor of the only voter gets the key from here.
-            let is_handed_over = async || {
-                ask(self.handle, None, RequestKind::Read(true), None).await.is_ok_and(|read| !read.root.is_empty())
+            return if !keys.is_empty() && self.is_handed_over(status).await {
+                keys.store(Vec::new()).await
+            } else {
+                Ok(())
             };
-            return if !keys.is_empty() && is_handed_over().await { keys.store(Vec::new()).await } else { Ok(()) };
         }
         let registry = self.issuer.registry();
         if status.leader.as_ref() != Some(me) {
@@ -110,6 +111,15 @@ impl KeyDistributor<'_> {
             Err(_) if has_timed_out => self.rotate(&registry, None).await,
             Err(error) => Err(error),
         }
+    }
+
+    /// Returns whether a voter leads, and has the key. A node that has just lost its vote may still lead, so the voter is named.
+    async fn is_handed_over(&self, status: &QuorumStatus) -> bool {
+        let Some(leader) = status.voters.iter().find(|voter| status.leader.as_ref() == Some(&voter.name)) else {
+            return false;
+        };
+        let read = ask(self.handle, Some(leader.name.clone()), RequestKind::Read(true), None).await;
+        read.is_ok_and(|read| !read.root.is_empty())
     }
 
     /// Returns a node that may have the key, and is not a member now. The key of an exposed CA is not worth the wait.
