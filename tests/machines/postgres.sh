@@ -535,6 +535,22 @@ postgres_test_that_has_confirmed_rows_alone_is_waited_for() {
   await not says "$old" q attribute list sole-holder-pg
 }
 
+postgres_test_shrinks_to_one_instance_with_its_rows() {
+  local node
+  load_example quorate
+  prepare_machines
+  set_up
+  await is_settled
+  await sql "$(promoted_node)" 'create table if not exists t as select 1 as i'
+  services | sed 's/instances = 3/instances = 1/; /^min_ready/d' | apply
+  await says 'pg .* 1/1 .*(promoted)' q service list
+  node=$(promoted_node)
+  await says "$node.*confirms no write: synchronous_standby_names" q status
+  set_on "$node" "synchronous_standby_names = ''"
+  await says '^2$' sql "$node" 'update t set i = 2 returning i'
+  await q status --check
+}
+
 postgres_test_on_two_nodes_writes_alone_only_on_request() {
   local old new
   export AWAIT_SECONDS=180 AT=n3

@@ -411,6 +411,18 @@ redis_test_script_tells_two_databases_apart() {
   on n1 test -e /var/lib/redis/b/quorate-6381.has-role
 }
 
+redis_test_replica_that_never_reaches_its_primary_is_not_in_sync() {
+  install_redis_role
+  own_folder /var/lib/redis redis
+  name_machines
+  start_cluster
+  on n3 nft 'table ip lag { chain o { type filter hook output priority 0; ip daddr 10.0.0.0/24 tcp dport 6379 drop; }; }'
+  redis_of_the_guide "REDISCLI_AUTH = 'a'" | q service apply - --yes
+  await in_sync redis n1 n2
+  await says 'n3.*never synchronized' q status
+  not q service switchover redis --to n3 --dry-run
+}
+
 redis_test_agent_survives_a_rewrite_of_its_settings_and_leaves_a_primary_that_cannot_write() {
   local node old
   install_redis_role
