@@ -117,42 +117,35 @@ impl Guard {
         let mut child = tokio::process::Command::from(command).spawn()?;
         let pid = child.id().and_then(|pid| i32::try_from(pid).ok()).and_then(Pid::from_raw);
         let mut is_terminating = false;
-        loop {
-            tokio::select! {
-                biased;
-                status = child.wait() => {
-                    let code = exit_code(status?);
-                    if is_terminating || code != 0 {
-                        kill_all();
-                        return Ok(code);
-                    }
-                    break;
+        let work = async {
+            let code = loop {
+                tokio::select! {
+                    biased;
+                    status = child.wait() => break exit_code(status?),
+                    // The terminal has already sent SIGINT to both processes.
+                    signal = signals.next() => if let Some(pid) = pid.filter(|_| grouped || signal != Signal::INT) {
+                        is_terminating = true;
+                        let _ = if grouped { kill_process_group(pid, signal) } else { kill_process(pid, signal) };
+                    },
                 }
-                _ = kill.recv() => {
-                    // `kill_all` also reaps the command, so its exit status is lost.
-                    kill_all();
-                    return Ok(KILLED_EXIT_CODE);
-                }
-                Some(()) = OptionFuture::from(deadline.as_mut().map(Receiver::expired)) => {
-                    kill_all();
-                    return Ok(KILLED_EXIT_CODE);
-                }
-                // The terminal has already sent SIGINT to both processes.
-                signal = signals.next() => if let Some(pid) = pid.filter(|_| grouped || signal != Signal::INT) {
-                    is_terminating = true;
-                    let _ = if grouped { kill_process_group(pid, signal) } else { kill_process(pid, signal) };
-                },
+            };
+            if is_terminating || code != 0 {
+                return Ok(code);
             }
-        }
-        // What the command has left behind may still do its work, so the grant lasts until that has ended.
-        tokio::select! {
-            () = wait_for_children() => return Ok(0),
-            _ = kill.recv() => {}
-            Some(()) = OptionFuture::from(deadline.as_mut().map(Receiver::expired)) => {}
-            _ = signals.next() => {}
-        }
+            // What the command has left behind may still do its work, so the grant lasts until that has ended.
+            tokio::select! {
+                () = wait_for_children() => Ok(0),
+                _ = signals.next() => Ok(KILLED_EXIT_CODE),
+            }
+        };
+        let code = tokio::select! {
+            biased;
+            code = work => code,
+            _ = kill.recv() => Ok(KILLED_EXIT_CODE),
+            Some(()) = OptionFuture::from(deadline.as_mut().map(Receiver::expired)) => Ok(KILLED_EXIT_CODE),
+        };
         kill_all();
-        Ok(KILLED_EXIT_CODE)
+        code
     }
 
     /// Makes the kernel send a signal to this process when its parent ends.
