@@ -9,7 +9,8 @@ use prost::{Message, encoding::encode_varint};
 use quorate_proto::v1::{self, service::Kind};
 
 /// Returns the bytes of a definition.
-pub(super) fn encode(service: &v1::Service) -> Vec<u8> {
+#[must_use]
+pub fn encode(service: &v1::Service) -> Vec<u8> {
     let mut rest = service.clone();
     let placement = rest.placement.take().map(|placement| {
         let empty = v1::Service { placement: Some(<_>::default()), ..<_>::default() };

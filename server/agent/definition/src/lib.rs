@@ -32,6 +32,7 @@ use quorate_proto::{
 use self::field_error::{FieldError, duration_or};
 pub use self::{
     diff::changed_fields,
+    encoding::encode,
     ocf::{UNMOUNT, name as agent_name},
     program::{BUS_VARIABLE, UNIT_COMMAND},
     risks::{Hazard, accepts, hazards, uses_named_risks},
@@ -198,7 +199,7 @@ fn convert(version: u64, from: &v1::Service) -> Result<Service, FieldError> {
         stop_timeout: duration_or("stop_timeout", from.stop_timeout.as_ref(), program::default_stop_timeout(from))?,
         restart: restart(from.restart.as_ref())?,
         promotion: roles::promotion(from, |role| convert(0, role))?,
-        body: Arc::from(encoding::encode(from)),
+        body: Arc::from(encode(from)),
     };
     roles::add_implied_dependencies(&mut service);
     Ok(service)

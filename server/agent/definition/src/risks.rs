@@ -23,8 +23,9 @@ pub fn uses_named_risks(from: &v1::Service) -> bool {
 /// Returns the hazards that follow from a definition alone.
 #[must_use]
 pub fn hazards(from: &v1::Service) -> Vec<Hazard> {
-    let Some(promoted) = &from.promoted else { return Vec::new() };
-    let mut hazards = Vec::from_iter(low_min_ready(from, promoted).map(|text| (Risk::LostWrites, text)));
+    let mut hazards = Vec::from_iter(delegated_work(from).map(|text| (Risk::RunsTwice, text)));
+    let Some(promoted) = &from.promoted else { return hazards };
+    hazards.extend(low_min_ready(from, promoted).map(|text| (Risk::LostWrites, text)));
     if promoted.count > 1 && !promoted.score.is_empty() {
         let text =
             "each promoted instance confirms writes of its own, which the others may never get: remove promoted.count";
@@ -48,6 +49,23 @@ pub fn hazards(from: &v1::Service) -> Vec<Hazard> {
         }
     }
     hazards
+}
+
+/// Returns a text if a command has a daemon run its work. That work outlives the command's processes.
+fn delegated_work(from: &v1::Service) -> Option<String> {
+    let Some(Kind::Program(program)) = &from.kind else { return None };
+    if let Some(Count::EveryMember(_)) = from.placement.as_ref().and_then(|placement| placement.count) {
+        return None;
+    }
+    let words = program.command.iter().flat_map(|argument| argument.split_whitespace());
+    let words: Vec<_> = words.filter_map(|word| word.rsplit('/').next()).collect();
+    let (client, remedy) = words.array_windows().find_map(|pair| match pair {
+        [client @ ("docker" | "nerdctl"), "run" | "start" | "compose" | "container"]
+        | [client @ "docker-compose", _] => Some((client, "the resource agent heartbeat:docker, or a systemd unit")),
+        [client @ "systemd-run", _] => Some((client, "a systemd unit")),
+        _ => None,
+    })?;
+    Some(format!("what {client} starts runs on when Quorate kills the command: use {remedy}"))
 }
 
 fn data_loss(kind: &str, promoted: &v1::Promotion) -> Option<&'static str> {
@@ -106,6 +124,17 @@ mod tests {
         assert_eq!(with("heartbeat:redis", Asynchronous), [Risk::LostWrites, Risk::SeveralPrimaries]);
         assert_eq!(with("own:db", Unspecified), [Risk::LostWrites]);
         assert_eq!([with("own:db", Asynchronous), with("pacemaker:Stateful", Unspecified)].concat(), []);
+    }
+
+    #[test]
+    fn command_whose_work_runs_in_a_daemon_is_a_hazard() {
+        let count = |command: &[&str]| {
+            let program = v1::Program { command: command.iter().map(ToString::to_string).collect(), ..<_>::default() };
+            hazards(&v1::Service { kind: Some(Kind::Program(program)), ..<_>::default() }).len()
+        };
+        assert_eq!(count(&["/usr/bin/docker", "run", "db"]), 1);
+        assert_eq!(count(&["sh", "-c", "exec systemd-run --wait db"]), 1);
+        assert_eq!(count(&["agent", "--runtime", "docker", "--verbose"]), 0);
     }
 
     #[test]

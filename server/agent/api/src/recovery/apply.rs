@@ -76,7 +76,7 @@ impl RecoveryRpc {
             }
             let mut hazards;
             (response.warnings, hazards) = check_definitions(&edits, &mut descriptions).await;
-            hazards.extend(services.values().flat_map(|service| risks::of_change(catalog, &changed, service)));
+            hazards.extend(risks::of_change(catalog, &changed, services.values()));
             hazards.extend(self.check_storage(&changed, &edits).await?);
             risks::check(&changed, hazards)?;
             response.warnings.extend(self.late_fencing_warnings(newly_fenced).await?);

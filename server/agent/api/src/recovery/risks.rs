@@ -1,6 +1,6 @@
 //! Refuses definitions that may do harm in this cluster, unless they accept that risk by name (U10).
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
 
 use quorate_agent_definition::{self as definition, Hazard};
 use quorate_core::{
@@ -10,7 +10,7 @@ use quorate_core::{
         service::{Count, Failover, Replication, Service, WithoutQuorum},
     },
 };
-use quorate_proto::v1::Risk;
+use quorate_proto::v1::{self, Risk};
 
 use super::ApiError;
 
@@ -29,22 +29,31 @@ pub(crate) fn check(catalog: &Catalog, hazards: Hazards) -> Result<(), ApiError>
     if refusals.is_empty() { Ok(()) } else { Err(ApiError::ServiceInvalid(refusals.join("; "))) }
 }
 
-/// Returns the hazards of a service, in itself and through this change of the catalog.
-pub(super) fn of_change(before: &Catalog, after: &Catalog, service: &Service) -> Hazards {
-    let of_change = [
-        node_reset(after, service),
-        early_failover(after, service),
-        missing_ticket(after, service),
-        before.services.get(&service.name).and_then(|old| left_ticket(before.ticket_of(old)?, after, service)),
-        before.services.get(&service.name).and_then(|old| falling_tokens(old, service)),
-        before.services.get(&service.name).and_then(|old| growth(old, service)),
-        before.services.get(&service.name).and_then(|old| lost_role(old, service)),
-        before.services.get(&service.name).and_then(|old| full_restart(before, old, service)),
-        second_name(after, service),
-        left_storage(before, after, service),
-    ];
-    let all = definition::hazards(&definition::message(service)).into_iter().chain(of_change.into_iter().flatten());
-    all.map(|hazard| (service.name.clone(), hazard)).collect()
+/// Returns the hazards of these services, in themselves and through this change of the catalog.
+pub(super) fn of_change<'a>(before: &Catalog, after: &Catalog, services: impl Iterator<Item = &'a Service>) -> Hazards {
+    let twins = twins(after);
+    let of_service = |service: &'a Service| {
+        let in_cluster = [
+            node_reset(after, service),
+            early_failover(after, service),
+            missing_ticket(after, service),
+            twins.get(&service.name).map(|other| second_name(other)),
+        ];
+        let through_change = before.services.get(&service.name).into_iter().flat_map(|old| {
+            [
+                before.ticket_of(old).and_then(|ticket| left_ticket(ticket, after, service)),
+                falling_tokens(old, service),
+                growth(old, service),
+                lost_role(old, service),
+                full_restart(before, old, service),
+                left_storage(before, old, after, service),
+            ]
+        });
+        let mut all = definition::hazards(&definition::message(service));
+        all.extend(in_cluster.into_iter().chain(through_change).flatten());
+        all.into_iter().map(|hazard| (service.name.clone(), hazard))
+    };
+    services.flat_map(of_service).collect()
 }
 
 /// Returns the hazard of a frozen instance beside a watchdog.
@@ -124,30 +133,33 @@ fn full_restart(catalog: &Catalog, old: &Service, new: &Service) -> Option<Hazar
         .then(|| (Risk::LostWrites, TEXT.into()))
 }
 
+/// Returns, for each database, another service that runs the same one on the same nodes.
+fn twins(catalog: &Catalog) -> BTreeMap<&ServiceName, &ServiceName> {
+    let mut by_identity = BTreeMap::<_, Vec<_>>::new();
+    for service in catalog.definitions().filter(|service| has_score(service)) {
+        let (v1::Service { kind, secrets, promoted, .. }, placement) =
+            (definition::message(service), &service.placement);
+        let program = definition::encode(&v1::Service { kind, secrets, ..<_>::default() });
+        let nodes = (&placement.selector, placement.only_preferred.then_some(&placement.preferred));
+        by_identity.entry((program, promoted.map(|promoted| promoted.score), nodes)).or_default().push(&service.name);
+    }
+    let shared = by_identity.values().filter(|names| names.len() > 1);
+    shared.flat_map(|names| names.iter().copied().zip(names.iter().copied().cycle().skip(1))).collect()
+}
+
 /// Returns the hazard of a database that another service runs too, as after a rename that has left the old name.
-fn second_name(catalog: &Catalog, service: &Service) -> Option<Hazard> {
-    let identity = |service: &Service| {
-        let (message, placement) = (definition::message(service), &service.placement);
-        let nodes = (placement.selector.clone(), placement.only_preferred.then(|| placement.preferred.clone()));
-        (message.kind, message.secrets, message.promoted.map(|promoted| promoted.score), nodes)
-    };
-    let own = has_score(service).then(|| identity(service))?;
-    let is_same = |other: &&Arc<Service>| other.name != service.name && has_score(other) && identity(other) == own;
-    let other = &catalog.definitions().find(is_same)?.name;
-    Some((
-        Risk::RunsTwice,
-        format!("{other} runs the same database on the same nodes: to rename it, remove {other} first"),
-    ))
+fn second_name(other: &ServiceName) -> Hazard {
+    (Risk::RunsTwice, format!("{other} runs the same database on the same nodes: to rename it, remove {other} first"))
 }
 
 /// Returns the hazard of a service that leaves a group with storage, as when it is applied without the list of the group.
-fn left_storage(before: &Catalog, after: &Catalog, service: &Service) -> Option<Hazard> {
+fn left_storage(before: &Catalog, old: &Service, after: &Catalog, service: &Service) -> Option<Hazard> {
     let is_left = |member: &&Service| {
         member.is_storage()
             && after.services.contains_key(&member.name)
             && after.group_chain(service).all(|other| other.name != member.name)
     };
-    let storage = &before.group_chain(before.services.get(&service.name)?).find(is_left)?.name;
+    let storage = &before.group_chain(old).find(is_left)?.name;
     let text = format!(
         "it leaves the group of {storage}, and may then run without that storage: apply it with its list in [groups]"
     );
