@@ -258,7 +258,7 @@ pub mod entry {
         /// The delay of a name is over, and the name is free.
         #[prost(message, tag = "6")]
         DelayOver(super::DelayOver),
-        /// A barrier was not passed before its deadline.
+        /// A timer of a barrier expired.
         #[prost(message, tag = "7")]
         Overdue(super::Overdue),
         /// All sessions of a lost state have expired, so names can be granted again.
@@ -365,7 +365,7 @@ impl ::prost::Name for DelayOver {
         "/quorate.peer.v1.DelayOver".into()
     }
 }
-/// A barrier was not passed before its deadline.
+/// A timer of a barrier.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Overdue {
     /// Path of the barrier.
@@ -374,6 +374,9 @@ pub struct Overdue {
     /// Number of the generation.
     #[prost(uint64, tag = "2")]
     pub generation: u64,
+    /// Purpose of the timer.
+    #[prost(enumeration = "BarrierTimer", tag = "3")]
+    pub timer: i32,
 }
 impl ::prost::Name for Overdue {
     const NAME: &'static str = "Overdue";
@@ -483,7 +486,7 @@ impl ::prost::Name for Answers {
     }
 }
 /// A result, with the number of its request.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct NumberedAnswer {
     /// Number of the request.
     #[prost(uint64, tag = "1")]
@@ -880,6 +883,15 @@ pub struct Enter {
     /// Generation to pass; 0 for the current one.
     #[prost(uint64, tag = "5")]
     pub generation: u64,
+    /// Data for the other participants.
+    #[prost(bytes = "vec", tag = "6")]
+    pub value: ::prost::alloc::vec::Vec<u8>,
+    /// Set if the session lasts for one call: the idempotency key of that call, which may be empty.
+    #[prost(string, optional, tag = "7")]
+    pub call: ::core::option::Option<::prost::alloc::string::String>,
+    /// True if the cluster uses the feature `barrier-results`.
+    #[prost(bool, tag = "8")]
+    pub has_results: bool,
 }
 impl ::prost::Name for Enter {
     const NAME: &'static str = "Enter";
@@ -944,7 +956,7 @@ pub struct Plan {
     #[prost(bool, tag = "7")]
     pub stays_open: bool,
     /// Participants that the barrier waits for.
-    #[prost(oneof = "plan::Parties", tags = "1, 2, 3")]
+    #[prost(oneof = "plan::Parties", tags = "1, 2, 3, 8")]
     pub parties: ::core::option::Option<plan::Parties>,
 }
 /// Nested message and enum types in `Plan`.
@@ -961,6 +973,9 @@ pub mod plan {
         /// All sessions of a group.
         #[prost(message, tag = "3")]
         Group(super::Group),
+        /// A number of sessions that may change.
+        #[prost(message, tag = "8")]
+        Rendezvous(super::Rendezvous),
     }
 }
 impl ::prost::Name for Plan {
@@ -971,6 +986,29 @@ impl ::prost::Name for Plan {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.peer.v1.Plan".into()
+    }
+}
+/// A number of sessions that may change.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Rendezvous {
+    /// Minimum number of participants.
+    #[prost(uint32, tag = "1")]
+    pub least: u32,
+    /// Maximum number of participants.
+    #[prost(uint32, tag = "2")]
+    pub most: u32,
+    /// Time to wait for further arrivals, in nanoseconds.
+    #[prost(uint64, tag = "3")]
+    pub last_call_nanos: u64,
+}
+impl ::prost::Name for Rendezvous {
+    const NAME: &'static str = "Rendezvous";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.Rendezvous".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.Rendezvous".into()
     }
 }
 /// Labels that members must have.
@@ -1013,6 +1051,9 @@ impl ::prost::Name for Group {
 /// Result of a request, as its session remembers it.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Outcome {
+    /// With `entered_generation`: revision of the request.
+    #[prost(uint64, tag = "16")]
+    pub entered_revision: u64,
     /// The result.
     #[prost(
         oneof = "outcome::Done",
@@ -1139,7 +1180,7 @@ impl ::prost::Name for BoundName {
     }
 }
 /// Why a request was denied.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Denial {
     /// The reason.
     #[prost(oneof = "denial::Why", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
@@ -1148,7 +1189,7 @@ pub struct Denial {
 /// Nested message and enum types in `Denial`.
 pub mod denial {
     /// The reason.
-    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Why {
         /// A reason without further data.
         #[prost(enumeration = "super::PlainDenial", tag = "1")]
@@ -1190,7 +1231,7 @@ impl ::prost::Name for Denial {
     }
 }
 /// A generation of a barrier was broken: nobody passed.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Broken {
     /// Number of the generation.
     #[prost(uint64, tag = "1")]
@@ -1198,6 +1239,9 @@ pub struct Broken {
     /// Why the generation was broken.
     #[prost(message, optional, tag = "2")]
     pub why: ::core::option::Option<Abortion>,
+    /// The participants that were missing.
+    #[prost(message, optional, tag = "3")]
+    pub absent: ::core::option::Option<Absences>,
 }
 impl ::prost::Name for Broken {
     const NAME: &'static str = "Broken";
@@ -1209,11 +1253,57 @@ impl ::prost::Name for Broken {
         "/quorate.peer.v1.Broken".into()
     }
 }
+/// Participants that are missing at a barrier.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Absences {
+    /// The first of those that are known.
+    #[prost(message, repeated, tag = "1")]
+    pub known: ::prost::alloc::vec::Vec<Absentee>,
+    /// Number of all.
+    #[prost(uint32, tag = "2")]
+    pub count: u32,
+}
+impl ::prost::Name for Absences {
+    const NAME: &'static str = "Absences";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.Absences".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.Absences".into()
+    }
+}
+/// A participant that is missing at a barrier.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Absentee {
+    /// Name of the participant; empty for none.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// Its session, if that is known.
+    #[prost(message, optional, tag = "2")]
+    pub session: ::core::option::Option<SessionId>,
+    /// Name of its node; empty if that is unknown.
+    #[prost(string, tag = "3")]
+    pub node: ::prost::alloc::string::String,
+    /// Why it is missing.
+    #[prost(enumeration = "Absence", tag = "4")]
+    pub reason: i32,
+}
+impl ::prost::Name for Absentee {
+    const NAME: &'static str = "Absentee";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.Absentee".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.Absentee".into()
+    }
+}
 /// Why a generation of a barrier was broken.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Abortion {
     /// The reason.
-    #[prost(oneof = "abortion::Why", tags = "1, 2, 3, 4")]
+    #[prost(oneof = "abortion::Why", tags = "1, 2, 3, 4, 5")]
     pub why: ::core::option::Option<abortion::Why>,
 }
 /// Nested message and enum types in `Abortion`.
@@ -1233,6 +1323,9 @@ pub mod abortion {
         /// This member of the view left.
         #[prost(string, tag = "4")]
         Member(::prost::alloc::string::String),
+        /// The generation went on without the caller.
+        #[prost(message, tag = "5")]
+        Late(super::Plain),
     }
 }
 impl ::prost::Name for Abortion {
@@ -1298,7 +1391,7 @@ impl ::prost::Name for Piece {
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Record {
     /// Content of the part.
-    #[prost(oneof = "record::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
+    #[prost(oneof = "record::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
     pub kind: ::core::option::Option<record::Kind>,
 }
 /// Nested message and enum types in `Record`.
@@ -1330,6 +1423,9 @@ pub mod record {
         /// A running timer.
         #[prost(message, tag = "8")]
         Clock(super::ClockRecord),
+        /// A part of a barrier.
+        #[prost(message, tag = "9")]
+        BarrierPart(super::BarrierPart),
     }
 }
 impl ::prost::Name for Record {
@@ -1366,6 +1462,9 @@ pub struct StateHead {
     /// The revision of the access rules.
     #[prost(uint64, tag = "7")]
     pub rules_revision: u64,
+    /// True since the first request with the feature `barrier-results`.
+    #[prost(bool, tag = "8")]
+    pub has_barrier_results: bool,
 }
 impl ::prost::Name for StateHead {
     const NAME: &'static str = "StateHead";
@@ -1567,6 +1666,33 @@ pub struct BarrierRecord {
     /// True if the barrier was passed and stays open.
     #[prost(bool, tag = "11")]
     pub open: bool,
+    /// True if those that have arrived are spares, so that the generation has not begun.
+    #[prost(bool, tag = "12")]
+    pub has_only_spares: bool,
+    /// True while the last call runs.
+    #[prost(bool, tag = "13")]
+    pub is_last_call_running: bool,
+    /// True if the last call is over.
+    #[prost(bool, tag = "14")]
+    pub is_last_call_over: bool,
+    /// Sessions that have to confirm that their callers still wait.
+    #[prost(message, repeated, tag = "15")]
+    pub unconfirmed: ::prost::alloc::vec::Vec<SessionId>,
+    /// Number of generations that were broken or skipped since the last one that was passed.
+    #[prost(uint64, tag = "16")]
+    pub breaks: u64,
+    /// Ranks of the participants of the last result that live.
+    #[prost(uint32, repeated, tag = "17")]
+    pub survivor_ranks: ::prost::alloc::vec::Vec<u32>,
+    /// Ranks of those among them that have not arrived.
+    #[prost(uint32, repeated, tag = "18")]
+    pub awaited_ranks: ::prost::alloc::vec::Vec<u32>,
+    /// Participants that have ended since the last result.
+    #[prost(message, repeated, tag = "19")]
+    pub gone: ::prost::alloc::vec::Vec<Gone>,
+    /// True if names that have not heard of the last break are told of it.
+    #[prost(bool, tag = "20")]
+    pub tells_names: bool,
 }
 impl ::prost::Name for BarrierRecord {
     const NAME: &'static str = "BarrierRecord";
@@ -1576,6 +1702,166 @@ impl ::prost::Name for BarrierRecord {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.peer.v1.BarrierRecord".into()
+    }
+}
+/// A participant of a barrier that has ended.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Gone {
+    /// Its identity.
+    #[prost(message, optional, tag = "1")]
+    pub participant: ::core::option::Option<ParticipantId>,
+    /// Its description.
+    #[prost(message, optional, tag = "2")]
+    pub absentee: ::core::option::Option<Absentee>,
+}
+impl ::prost::Name for Gone {
+    const NAME: &'static str = "Gone";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.Gone".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.Gone".into()
+    }
+}
+/// Identity of a participant of a barrier.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ParticipantId {
+    /// The identity.
+    #[prost(oneof = "participant_id::Id", tags = "1, 2, 3")]
+    pub id: ::core::option::Option<participant_id::Id>,
+}
+/// Nested message and enum types in `ParticipantId`.
+pub mod participant_id {
+    /// The identity.
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Id {
+        /// Its session.
+        #[prost(message, tag = "1")]
+        Session(super::SessionId),
+        /// Its name.
+        #[prost(string, tag = "2")]
+        Name(::prost::alloc::string::String),
+        /// The idempotency key of its call.
+        #[prost(string, tag = "3")]
+        Call(::prost::alloc::string::String),
+    }
+}
+impl ::prost::Name for ParticipantId {
+    const NAME: &'static str = "ParticipantId";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.ParticipantId".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.ParticipantId".into()
+    }
+}
+/// A part of a barrier that may be large. It follows the record of its barrier.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct BarrierPart {
+    /// Path of the barrier.
+    #[prost(string, tag = "1")]
+    pub path: ::prost::alloc::string::String,
+    /// The part.
+    #[prost(oneof = "barrier_part::Part", tags = "2, 3, 4, 5, 6, 7")]
+    pub part: ::core::option::Option<barrier_part::Part>,
+}
+/// Nested message and enum types in `BarrierPart`.
+pub mod barrier_part {
+    /// The part.
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Part {
+        /// A waiting participant, with its value.
+        #[prost(message, tag = "2")]
+        Value(super::Arrival),
+        /// The end of a generation. Its participants follow.
+        #[prost(message, tag = "3")]
+        Outcome(super::BarrierOutcome),
+        /// The next participant of the last outcome.
+        #[prost(message, tag = "4")]
+        Participant(super::Arrival),
+        /// A session that has not heard of the end of a generation.
+        #[prost(message, tag = "5")]
+        Untold(super::Untold),
+        /// A name that has heard of a break.
+        #[prost(string, tag = "6")]
+        Heard(::prost::alloc::string::String),
+        /// A participant for which the count has shrunk.
+        #[prost(message, tag = "7")]
+        Dropped(super::ParticipantId),
+    }
+}
+impl ::prost::Name for BarrierPart {
+    const NAME: &'static str = "BarrierPart";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.BarrierPart".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.BarrierPart".into()
+    }
+}
+/// The end of a generation, without its participants.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct BarrierOutcome {
+    /// Number of the generation.
+    #[prost(uint64, tag = "1")]
+    pub generation: u64,
+    /// Position of the entry that ended it.
+    #[prost(message, optional, tag = "2")]
+    pub token: ::core::option::Option<Token>,
+    /// The participants that were missing.
+    #[prost(message, optional, tag = "6")]
+    pub absent: ::core::option::Option<Absences>,
+    /// How it ended.
+    #[prost(oneof = "barrier_outcome::Ending", tags = "3, 4, 5")]
+    pub ending: ::core::option::Option<barrier_outcome::Ending>,
+}
+/// Nested message and enum types in `BarrierOutcome`.
+pub mod barrier_outcome {
+    /// How it ended.
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Ending {
+        /// The participants passed.
+        #[prost(message, tag = "3")]
+        Passed(super::Plain),
+        /// The participants left.
+        #[prost(message, tag = "4")]
+        Left(super::Plain),
+        /// It was broken.
+        #[prost(message, tag = "5")]
+        Broken(super::Abortion),
+    }
+}
+impl ::prost::Name for BarrierOutcome {
+    const NAME: &'static str = "BarrierOutcome";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.BarrierOutcome".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.BarrierOutcome".into()
+    }
+}
+/// A session that has not heard of the end of a generation.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Untold {
+    /// Id of the session.
+    #[prost(message, optional, tag = "1")]
+    pub session: ::core::option::Option<SessionId>,
+    /// Number of the generation.
+    #[prost(uint64, tag = "2")]
+    pub generation: u64,
+}
+impl ::prost::Name for Untold {
+    const NAME: &'static str = "Untold";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.Untold".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.Untold".into()
     }
 }
 /// A participant that has arrived.
@@ -1590,6 +1876,18 @@ pub struct Arrival {
     /// Name of the participant that outlives its session; empty for none.
     #[prost(string, tag = "3")]
     pub participant: ::prost::alloc::string::String,
+    /// Data for the other participants.
+    #[prost(bytes = "vec", tag = "4")]
+    pub value: ::prost::alloc::vec::Vec<u8>,
+    /// Set if the session lasts for one call: the idempotency key of that call, which may be empty.
+    #[prost(string, optional, tag = "5")]
+    pub call: ::core::option::Option<::prost::alloc::string::String>,
+    /// Revision of the arrival.
+    #[prost(uint64, tag = "6")]
+    pub since_revision: u64,
+    /// Revision of the last roll call that included it.
+    #[prost(uint64, tag = "7")]
+    pub called_revision: u64,
 }
 impl ::prost::Name for Arrival {
     const NAME: &'static str = "Arrival";
@@ -1633,6 +1931,9 @@ pub struct VisitRecord {
     /// Id of the session.
     #[prost(message, optional, tag = "2")]
     pub session: ::core::option::Option<SessionId>,
+    /// Name of the participant that the session stands for; empty for none.
+    #[prost(string, tag = "3")]
+    pub participant: ::prost::alloc::string::String,
 }
 impl ::prost::Name for VisitRecord {
     const NAME: &'static str = "VisitRecord";
@@ -1665,7 +1966,7 @@ pub mod clock_record {
         /// This name is free again.
         #[prost(message, tag = "2")]
         Delay(super::DelayOver),
-        /// This generation of a barrier misses its deadline.
+        /// A timer of a barrier expires.
         #[prost(message, tag = "3")]
         Barrier(super::Overdue),
         /// Names can be granted again.
@@ -1707,6 +2008,39 @@ impl ::prost::Name for Permission {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.peer.v1.Permission".into()
+    }
+}
+/// Purpose of a timer of a barrier.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum BarrierTimer {
+    /// The deadline of the generation.
+    Unspecified = 0,
+    /// The last call for further arrivals.
+    LastCall = 1,
+    /// The time for which an unused barrier is kept.
+    Unused = 2,
+}
+impl BarrierTimer {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "BARRIER_TIMER_UNSPECIFIED",
+            Self::LastCall => "BARRIER_TIMER_LAST_CALL",
+            Self::Unused => "BARRIER_TIMER_UNUSED",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "BARRIER_TIMER_UNSPECIFIED" => Some(Self::Unspecified),
+            "BARRIER_TIMER_LAST_CALL" => Some(Self::LastCall),
+            "BARRIER_TIMER_UNUSED" => Some(Self::Unused),
+            _ => None,
+        }
     }
 }
 /// Use of a name.
@@ -1817,6 +2151,10 @@ pub enum PlainDenial {
     OtherRequest = 13,
     /// The session belongs to an agent.
     OfAgent = 14,
+    /// The session waits at the barrier with another name or value.
+    OtherValue = 15,
+    /// The session is inside the barrier.
+    Inside = 16,
 }
 impl PlainDenial {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -1840,6 +2178,8 @@ impl PlainDenial {
             Self::Uncertain => "PLAIN_DENIAL_UNCERTAIN",
             Self::OtherRequest => "PLAIN_DENIAL_OTHER_REQUEST",
             Self::OfAgent => "PLAIN_DENIAL_OF_AGENT",
+            Self::OtherValue => "PLAIN_DENIAL_OTHER_VALUE",
+            Self::Inside => "PLAIN_DENIAL_INSIDE",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -1860,6 +2200,8 @@ impl PlainDenial {
             "PLAIN_DENIAL_UNCERTAIN" => Some(Self::Uncertain),
             "PLAIN_DENIAL_OTHER_REQUEST" => Some(Self::OtherRequest),
             "PLAIN_DENIAL_OF_AGENT" => Some(Self::OfAgent),
+            "PLAIN_DENIAL_OTHER_VALUE" => Some(Self::OtherValue),
+            "PLAIN_DENIAL_INSIDE" => Some(Self::Inside),
             _ => None,
         }
     }
@@ -1909,6 +2251,47 @@ impl RangeKind {
         }
     }
 }
+/// Why a participant is missing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum Absence {
+    /// Unspecified.
+    Unspecified = 0,
+    /// It has not arrived.
+    Late = 1,
+    /// It ended without a word.
+    Died = 2,
+    /// It closed its session.
+    Left = 3,
+    /// It aborted the generation.
+    Aborted = 4,
+}
+impl Absence {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "ABSENCE_UNSPECIFIED",
+            Self::Late => "ABSENCE_LATE",
+            Self::Died => "ABSENCE_DIED",
+            Self::Left => "ABSENCE_LEFT",
+            Self::Aborted => "ABSENCE_ABORTED",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "ABSENCE_UNSPECIFIED" => Some(Self::Unspecified),
+            "ABSENCE_LATE" => Some(Self::Late),
+            "ABSENCE_DIED" => Some(Self::Died),
+            "ABSENCE_LEFT" => Some(Self::Left),
+            "ABSENCE_ABORTED" => Some(Self::Aborted),
+            _ => None,
+        }
+    }
+}
 /// A limit for clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -1939,6 +2322,8 @@ pub enum LimitKind {
     AccountSessions = 11,
     /// Names and barriers of one account.
     AccountNames = 12,
+    /// Bytes of the values at one barrier.
+    BarrierValueBytes = 13,
 }
 impl LimitKind {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -1960,6 +2345,7 @@ impl LimitKind {
             Self::Requests => "LIMIT_KIND_REQUESTS",
             Self::AccountSessions => "LIMIT_KIND_ACCOUNT_SESSIONS",
             Self::AccountNames => "LIMIT_KIND_ACCOUNT_NAMES",
+            Self::BarrierValueBytes => "LIMIT_KIND_BARRIER_VALUE_BYTES",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -1978,6 +2364,7 @@ impl LimitKind {
             "LIMIT_KIND_REQUESTS" => Some(Self::Requests),
             "LIMIT_KIND_ACCOUNT_SESSIONS" => Some(Self::AccountSessions),
             "LIMIT_KIND_ACCOUNT_NAMES" => Some(Self::AccountNames),
+            "LIMIT_KIND_BARRIER_VALUE_BYTES" => Some(Self::BarrierValueBytes),
             _ => None,
         }
     }
@@ -3871,6 +4258,9 @@ pub struct Report {
     /// True if the disk of the node is full or stalled, so that another voter should lead.
     #[prost(bool, tag = "22")]
     pub disk_fault: bool,
+    /// Address of the node's API as `host:port`; empty if other members cannot reach it.
+    #[prost(string, tag = "23")]
+    pub api_address: ::prost::alloc::string::String,
 }
 impl ::prost::Name for Report {
     const NAME: &'static str = "Report";
@@ -3987,7 +4377,7 @@ impl ::prost::Name for ViewRecord {
     }
 }
 /// One member.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Member {
     /// Identity of the agent.
     #[prost(message, optional, tag = "1")]
@@ -3995,6 +4385,12 @@ pub struct Member {
     /// Incarnation of the view in which this run of the agent joined the cluster.
     #[prost(uint64, tag = "2")]
     pub since_incarnation: u64,
+    /// Labels of the node, sorted by key.
+    #[prost(message, repeated, tag = "3")]
+    pub labels: ::prost::alloc::vec::Vec<Label>,
+    /// Address of the node's API as `host:port`; empty if other members cannot reach it.
+    #[prost(string, tag = "4")]
+    pub api_address: ::prost::alloc::string::String,
 }
 impl ::prost::Name for Member {
     const NAME: &'static str = "Member";

@@ -57,13 +57,14 @@ pub struct View {
     /// compare it.
     #[prost(message, optional, tag = "5")]
     pub commit_time: ::core::option::Option<::prost_types::Timestamp>,
-    /// True if the answering node has not installed this view since it started, and only learned of it later. The node was
-    /// not a member, or moved on to another view before it received the commit.
+    /// True if the answering node has not installed this view since it started, and only learned of it later: the node was
+    /// not a member, or moved on to another view before it received the commit. In a resumed stream, also true for a view
+    /// from which the reader was cut off. Such a view is history, and no change of the reader's members.
     #[prost(bool, tag = "6")]
     pub missed: bool,
 }
 /// A member of a view.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Member {
     /// Stable, unique name of the node: 1 to 63 characters of a-z, 0-9, '-' and '.'.
     #[prost(string, tag = "1")]
@@ -77,6 +78,15 @@ pub struct Member {
     /// Incarnation of the view in which this run of the agent joined the cluster. Members with a lower value rank first.
     #[prost(uint64, tag = "4")]
     pub since_incarnation: u64,
+    /// Labels from the configuration of the node.
+    #[prost(map = "string, string", tag = "5")]
+    pub labels: ::std::collections::HashMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
+    /// Address of the node's API, as "host:port"; empty if the other members cannot reach it.
+    #[prost(string, tag = "6")]
+    pub api_address: ::prost::alloc::string::String,
 }
 /// The change from one view to the next.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -84,7 +94,8 @@ pub struct Transition {
     /// Human-readable summary of the causes, in one sentence.
     #[prost(string, tag = "1")]
     pub summary: ::prost::alloc::string::String,
-    /// Causes of the transition: one entry for each node that joined or left.
+    /// One entry for each node that joined, restarted or left. In the view event of a stream, these are the differences
+    /// from the members that the reader had before. Elsewhere they are the differences from the controller's previous view.
     #[prost(message, repeated, tag = "2")]
     pub causes: ::prost::alloc::vec::Vec<Cause>,
     /// Time from the first sign of a change at the controller until its information about the cluster was stable.
@@ -161,6 +172,15 @@ pub struct Node {
     /// True while the node's own timers run late, so that it allows its peers more time before it reports them as lost.
     #[prost(bool, tag = "10")]
     pub self_distrust: bool,
+    /// Labels from the configuration of the node; empty if the answering node has never heard from it.
+    #[prost(map = "string, string", tag = "11")]
+    pub labels: ::std::collections::HashMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
+    /// Address of the node's API, as "host:port"; empty if it is unknown, or the other members cannot reach it.
+    #[prost(string, tag = "12")]
+    pub api_address: ::prost::alloc::string::String,
 }
 /// An address on one network.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -559,12 +579,13 @@ pub enum ErrorReason {
     /// Nothing was changed.
     NameMismatch = 26,
     /// FAILED_PRECONDITION: the barrier exists with different settings, or waits for a group to which the session does not
-    /// belong. Nothing was changed.
+    /// belong; or the session waits there with another name or value, or is still inside. Nothing was changed.
     BarrierMismatch = 27,
-    /// NOT_FOUND: the barrier is empty, or this session has not joined it.
+    /// NOT_FOUND: the barrier is empty, this session has not entered it, or another session has taken over its participant.
     BarrierNotThere = 28,
-    /// ABORTED: this generation of the barrier was broken, and nobody passed. The metadata "generation" has its number,
-    /// and "why" the reason: "aborted", "overdue", "departed" or "forgotten".
+    /// ABORTED: this generation of the barrier was broken, or went on without the caller. The metadata "generation" has
+    /// its number, and "why" the reason: "aborted", "overdue", "departed", "late" or "forgotten". "participant" names who
+    /// aborted or ended, and "missing" is a JSON array of the first 8 that were missing.
     BarrierBroken = 29,
     /// INVALID_ARGUMENT: the `request_id` was already used for a different request. Nothing was changed. Use a new one for
     /// each request.
@@ -2633,6 +2654,10 @@ pub struct WatchMembershipRequest {
     /// h. If unset, a node is sent only when its state or that of its link changes.
     #[prost(message, optional, tag = "2")]
     pub figures_interval: ::core::option::Option<::prost_types::Duration>,
+    /// True to get the views with `missed` too, such as those of the other side of a partition. The stream then has every
+    /// view once, or a snapshot that tells of a gap.
+    #[prost(bool, tag = "3")]
+    pub with_missed_views: bool,
 }
 /// One message of the WatchMembership stream.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -2655,7 +2680,7 @@ pub mod watch_membership_response {
         /// The complete state: the first message of a stream. It is sent again after a gap that the agent could not fill.
         #[prost(message, tag = "3")]
         Snapshot(super::MembershipSnapshot),
-        /// The answering node installed a view, or learned of an earlier one (View.missed).
+        /// The answering node installed a view. With `with_missed_views`, also: it learned of an earlier one.
         #[prost(message, tag = "4")]
         View(super::View),
         /// The answering node left its view. Do not act on that view any more.
@@ -3007,8 +3032,12 @@ pub mod membership_service_client {
         /// Streams the membership: a snapshot first, then every change of views, transitions, nodes and links. Sends bookmarks
         /// while nothing changes.
         ///
-        /// The stream contains every view exactly once, even if it is resumed with a cursor at another agent. Nodes and links
-        /// are those that the answering node sees: a resumed stream sends their current state, not the changes in between.
+        /// Take the members of the first snapshot, and apply the causes of each `view` message: you then always have the
+        /// members of the agent's view. This also holds after a partition, at another agent, and after a restart of all agents.
+        /// If a later snapshot has other members than you, a `view` message with the difference follows it.
+        ///
+        /// Nodes and links are those that the answering node sees: a resumed stream sends their current state, not the changes
+        /// in between.
         ///
         /// The stream ends only when the client cancels the call, or with STOPPING when the agent stops. If a node is between
         /// two views and does not know the cursor, the call waits for the next view.
@@ -3177,8 +3206,12 @@ pub mod membership_service_server {
         /// Streams the membership: a snapshot first, then every change of views, transitions, nodes and links. Sends bookmarks
         /// while nothing changes.
         ///
-        /// The stream contains every view exactly once, even if it is resumed with a cursor at another agent. Nodes and links
-        /// are those that the answering node sees: a resumed stream sends their current state, not the changes in between.
+        /// Take the members of the first snapshot, and apply the causes of each `view` message: you then always have the
+        /// members of the agent's view. This also holds after a partition, at another agent, and after a restart of all agents.
+        /// If a later snapshot has other members than you, a `view` message with the difference follows it.
+        ///
+        /// Nodes and links are those that the answering node sees: a resumed stream sends their current state, not the changes
+        /// in between.
         ///
         /// The stream ends only when the client cancels the call, or with STOPPING when the agent stops. If a node is between
         /// two views and does not know the cursor, the call waits for the next view.
@@ -4844,10 +4877,11 @@ pub struct BarrierPlan {
     /// True if the participants also wait for each other when they leave.
     #[prost(bool, tag = "4")]
     pub is_double: bool,
-    /// Policy for a participant that leaves before all have arrived.
+    /// Policy for a participant whose session ends while it waits, or while it is inside. A rendezvous ignores it, and goes on.
     #[prost(enumeration = "DeparturePolicy", tag = "5")]
     pub departure: i32,
-    /// Maximum duration of a generation, from the first arrival to the last; unlimited if unset.
+    /// Maximum duration of a generation, from the first arrival to the last; unlimited if unset. After it, the generation is
+    /// broken, unless it is a rendezvous that can go on without the late.
     #[prost(message, optional, tag = "6")]
     pub deadline: ::core::option::Option<::prost_types::Duration>,
     /// True if the barrier stays open after all participants have arrived. Sessions that enter later pass at once, until
@@ -4855,7 +4889,7 @@ pub struct BarrierPlan {
     #[prost(bool, tag = "7")]
     pub stays_open: bool,
     /// Participants that the barrier waits for; required.
-    #[prost(oneof = "barrier_plan::Parties", tags = "1, 2, 3")]
+    #[prost(oneof = "barrier_plan::Parties", tags = "1, 2, 3, 8")]
     pub parties: ::core::option::Option<barrier_plan::Parties>,
 }
 /// Nested message and enum types in `BarrierPlan`.
@@ -4863,16 +4897,19 @@ pub mod barrier_plan {
     /// Participants that the barrier waits for; required.
     #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Parties {
-        /// This number of sessions, 1 or more.
+        /// This number of participants, 1 or more. Further ones wait for the next generation.
         #[prost(uint32, tag = "1")]
         Count(u32),
         /// One session through each member that has these labels. The members are those of the view when the first
-        /// participant arrives.
+        /// participant arrives. Labels that no member has are refused.
         #[prost(message, tag = "2")]
         Members(super::MemberParties),
         /// All sessions of a group.
         #[prost(message, tag = "3")]
         Group(super::GroupParties),
+        /// A number of sessions that may change from generation to generation.
+        #[prost(message, tag = "8")]
+        Rendezvous(super::RendezvousParties),
     }
 }
 /// Members of the view that a barrier waits for.
@@ -4891,9 +4928,24 @@ pub struct GroupParties {
     /// Name of the group: at most 128 bytes.
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
-    /// Minimum number of sessions in the group.
+    /// Minimum number of participants, with every departure policy.
     #[prost(uint32, tag = "2")]
     pub least: u32,
+}
+/// A rendezvous. Each generation waits for the participants of the last one whose sessions live, and takes in newcomers.
+/// At the deadline of the plan it goes on without the late, if `least` and more than half of those participants are there.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RendezvousParties {
+    /// Minimum number of participants, 1 or more.
+    #[prost(uint32, tag = "1")]
+    pub least: u32,
+    /// Maximum number of participants, at least `least`. Further ones wait as spares until a place is free.
+    #[prost(uint32, tag = "2")]
+    pub most: u32,
+    /// Time to wait for further arrivals, from the moment when `least` are there; none if unset. It applies to the first
+    /// generation, and after the loss of a participant.
+    #[prost(message, optional, tag = "3")]
+    pub last_call: ::core::option::Option<::prost_types::Duration>,
 }
 /// State of a barrier.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -4937,9 +4989,68 @@ pub struct Barrier {
     /// Number of sessions that are waiting to leave.
     #[prost(uint32, tag = "13")]
     pub leaving_count: u32,
+    /// Participants that are known to be missing, with the reasons: at most 1,000.
+    #[prost(message, repeated, tag = "14")]
+    pub absent: ::prost::alloc::vec::Vec<AbsentParticipant>,
+}
+/// Result of a generation that was passed. Only `rank` differs among its participants.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct BarrierResult {
+    /// Fencing token: higher than that of every earlier generation, also after a restart of all agents.
+    #[prost(message, optional, tag = "1")]
+    pub token: ::core::option::Option<Token>,
+    /// Rank of the caller, from 0 to `size` - 1. A participant of the previous generation keeps its rank if that is below
+    /// `size`. Unset if the caller was no participant, as at a barrier that was open already.
+    #[prost(uint32, optional, tag = "2")]
+    pub rank: ::core::option::Option<u32>,
+    /// Number of participants.
+    #[prost(uint32, tag = "3")]
+    pub size: u32,
+    /// The participants in the order of their ranks; empty without `with_participants`.
+    #[prost(message, repeated, tag = "4")]
+    pub participants: ::prost::alloc::vec::Vec<BarrierParticipant>,
+    /// Those that were expected, or took part in the previous generation, and are not in this one: at most 16, or 1,000
+    /// with `with_participants`.
+    #[prost(message, repeated, tag = "5")]
+    pub absent: ::prost::alloc::vec::Vec<AbsentParticipant>,
+    /// Number of such participants.
+    #[prost(uint32, tag = "6")]
+    pub absent_total: u32,
+}
+/// A participant of a generation.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BarrierParticipant {
+    /// Name that it gave as `participant`; empty for none.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// Public id of its session.
+    #[prost(string, tag = "2")]
+    pub session_id: ::prost::alloc::string::String,
+    /// Name of the node through which it arrived.
+    #[prost(string, tag = "3")]
+    pub node_name: ::prost::alloc::string::String,
+    /// Value that it gave.
+    #[prost(bytes = "vec", tag = "4")]
+    pub value: ::prost::alloc::vec::Vec<u8>,
+}
+/// A participant that is missing. Each text is empty if it is unknown.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AbsentParticipant {
+    /// Name that it gave as `participant`.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// Public id of its session.
+    #[prost(string, tag = "2")]
+    pub session_id: ::prost::alloc::string::String,
+    /// Name of its node.
+    #[prost(string, tag = "3")]
+    pub node_name: ::prost::alloc::string::String,
+    /// Why it is missing.
+    #[prost(enumeration = "AbsenceReason", tag = "4")]
+    pub reason: i32,
 }
 /// Result of a past generation.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PastGeneration {
     /// Number of the generation.
     #[prost(uint64, tag = "1")]
@@ -4950,6 +5061,9 @@ pub struct PastGeneration {
     /// Human-readable reason why the generation was broken; empty if it was not.
     #[prost(string, tag = "3")]
     pub broken: ::prost::alloc::string::String,
+    /// For a generation that was broken: the first 16 participants that were missing.
+    #[prost(message, repeated, tag = "4")]
+    pub absent: ::prost::alloc::vec::Vec<AbsentParticipant>,
 }
 /// Request message for EnterBarrier.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -4964,7 +5078,8 @@ pub struct EnterBarrierRequest {
     #[prost(message, optional, tag = "3")]
     pub plan: ::core::option::Option<BarrierPlan>,
     /// Idempotency key: at most 128 bytes. Retry with the same key. Without a key, a retry may enter the next generation
-    /// if all participants have arrived in the meantime.
+    /// if all participants have arrived in the meantime. Without a session and a name, the key identifies the caller: use
+    /// one that no other call uses, such as a UUID.
     #[prost(string, tag = "4")]
     pub request_id: ::prost::alloc::string::String,
     /// Name of the caller that outlives its session, such as "worker-3": at most 128 bytes, unique among the participants;
@@ -4973,12 +5088,18 @@ pub struct EnterBarrierRequest {
     #[prost(string, tag = "5")]
     pub participant: ::prost::alloc::string::String,
     /// Generation to pass: one more than the last generation that the caller passed. If that generation has already been
-    /// released, the call returns at once. 0 means the current generation.
+    /// released, the call returns at once. If it was broken, it is tried again. 0 means the current generation.
     #[prost(uint64, tag = "6")]
     pub generation: u64,
+    /// Data for the other participants: at most 64 KiB, and 1 MiB for all that wait.
+    #[prost(bytes = "vec", tag = "7")]
+    pub value: ::prost::alloc::vec::Vec<u8>,
+    /// True to get all participants and their values in the result.
+    #[prost(bool, tag = "8")]
+    pub with_participants: bool,
 }
 /// Response message for EnterBarrier.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct EnterBarrierResponse {
     /// Cluster state that this response reflects.
     #[prost(message, optional, tag = "1")]
@@ -4986,6 +5107,9 @@ pub struct EnterBarrierResponse {
     /// Number of the generation that the caller passed.
     #[prost(uint64, tag = "2")]
     pub generation: u64,
+    /// Result of the generation. It may be unset while a member runs 0.4.0, and for a generation that passed long ago.
+    #[prost(message, optional, tag = "3")]
+    pub result: ::core::option::Option<BarrierResult>,
 }
 /// Request message for AwaitBarrier.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -4998,7 +5122,7 @@ pub struct AwaitBarrierRequest {
     pub require_quorum: bool,
 }
 /// One message of the AwaitBarrier stream.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AwaitBarrierResponse {
     /// Cluster state that this message reflects.
     #[prost(message, optional, tag = "1")]
@@ -5010,7 +5134,7 @@ pub struct AwaitBarrierResponse {
 /// Nested message and enum types in `AwaitBarrierResponse`.
 pub mod await_barrier_response {
     /// Content of the message.
-    #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Oneof)]
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Message {
         /// The call still waits for other participants.
         #[prost(message, tag = "2")]
@@ -5021,11 +5145,14 @@ pub mod await_barrier_response {
     }
 }
 /// All participants have arrived at a barrier.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct BarrierPassed {
     /// Number of the generation that the caller passed.
     #[prost(uint64, tag = "1")]
     pub generation: u64,
+    /// Result of the generation, as in EnterBarrierResponse.
+    #[prost(message, optional, tag = "2")]
+    pub result: ::core::option::Option<BarrierResult>,
 }
 /// Request message for LeaveBarrier.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -5041,7 +5168,7 @@ pub struct LeaveBarrierRequest {
     pub request_id: ::prost::alloc::string::String,
 }
 /// Response message for LeaveBarrier.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LeaveBarrierResponse {
     /// Cluster state that this response reflects.
     #[prost(message, optional, tag = "1")]
@@ -5049,6 +5176,9 @@ pub struct LeaveBarrierResponse {
     /// Number of the generation that the caller left.
     #[prost(uint64, tag = "2")]
     pub generation: u64,
+    /// The first 16 participants whose sessions ended inside. For a caller that gave up its place: those that were missing.
+    #[prost(message, repeated, tag = "3")]
+    pub absent: ::prost::alloc::vec::Vec<AbsentParticipant>,
 }
 /// Request message for GetBarrier.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -5175,17 +5305,17 @@ pub struct AbortBarrierResponse {
     #[prost(uint64, tag = "2")]
     pub generation: u64,
 }
-/// Policy for a participant that leaves before all have arrived.
+/// Policy for a participant whose session ends while it waits, or while it is inside a double barrier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum DeparturePolicy {
     /// The same as DEPARTURE_POLICY_ABORT.
     Unspecified = 0,
-    /// The generation is broken, and nobody passes.
+    /// The generation is broken: nobody passes, or nobody leaves without an error.
     Abort = 1,
-    /// The barrier waits for another participant in its place.
+    /// The barrier waits for another participant in its place. One that was inside counts as having left.
     Wait = 2,
-    /// The barrier waits for one participant fewer.
+    /// The barrier waits for one participant fewer. One that was inside counts as having left.
     Shrink = 3,
 }
 impl DeparturePolicy {
@@ -5212,6 +5342,47 @@ impl DeparturePolicy {
         }
     }
 }
+/// Reason why a participant is missing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum AbsenceReason {
+    /// Never sent.
+    Unspecified = 0,
+    /// It has not arrived, or has not asked to leave.
+    Late = 1,
+    /// Its session expired or was ended by an operator, or its node left the view.
+    Died = 2,
+    /// It closed its session, or ended its call.
+    Left = 3,
+    /// It aborted the generation.
+    Aborted = 4,
+}
+impl AbsenceReason {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "ABSENCE_REASON_UNSPECIFIED",
+            Self::Late => "ABSENCE_REASON_LATE",
+            Self::Died => "ABSENCE_REASON_DIED",
+            Self::Left => "ABSENCE_REASON_LEFT",
+            Self::Aborted => "ABSENCE_REASON_ABORTED",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "ABSENCE_REASON_UNSPECIFIED" => Some(Self::Unspecified),
+            "ABSENCE_REASON_LATE" => Some(Self::Late),
+            "ABSENCE_REASON_DIED" => Some(Self::Died),
+            "ABSENCE_REASON_LEFT" => Some(Self::Left),
+            "ABSENCE_REASON_ABORTED" => Some(Self::Aborted),
+            _ => None,
+        }
+    }
+}
 /// Generated client implementations.
 pub mod barrier_service_client {
     #![allow(
@@ -5225,8 +5396,8 @@ pub mod barrier_service_client {
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
     /// Barriers, which a set of participants passes together or not at all. A barrier can be used again and again: each use
-    /// is a generation, with a rising number. A double barrier also makes its participants wait for each other when they
-    /// leave.
+    /// is a generation. All participants of a generation get the same result. A double barrier also makes its participants
+    /// wait for each other when they leave.
     #[derive(Debug, Clone)]
     pub struct BarrierServiceClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -5312,10 +5483,14 @@ pub mod barrier_service_client {
         ///
         /// A session then keeps its place. Repeat the call with the same `request_id` to continue to wait; if all participants
         /// have arrived in the meantime, it returns the same response. Without a session, the agent opens one for the call: if
-        /// the call ends before all participants have arrived, the place is lost.
+        /// the call ends before all participants have arrived, the place is lost. If the agent ends, repeat the call at another
+        /// one with the same `request_id` or `participant`, and it takes the place over.
         ///
-        /// Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, or a participant left),
-        /// BARRIER_MISMATCH, LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
+        /// A participant that missed the end of a generation gets BARRIER_BROKEN from its next call, once.
+        ///
+        /// Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, a participant left, or the others
+        /// went on), BARRIER_MISMATCH, BARRIER_NOT_THERE (another session took the place), CLUSTER_STATE (a member is too old
+        /// for results), LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
         pub async fn enter_barrier(
             &mut self,
             request: impl tonic::IntoRequest<super::EnterBarrierRequest>,
@@ -5368,10 +5543,10 @@ pub mod barrier_service_client {
                 .insert(GrpcMethod::new("quorate.v1.BarrierService", "AwaitBarrier"));
             self.inner.server_streaming(req, path, codec).await
         }
-        /// Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier or their sessions have
-        /// ended, or until the call is cancelled or reaches its deadline. Repeat the call with the same `request_id` to
-        /// continue to wait. If the session is still waiting to enter the barrier, it gives up its place, and the call returns
-        /// at once.
+        /// Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier, or until the call is
+        /// cancelled or reaches its deadline. Repeat the call with the same `request_id` to continue to wait. The call fails if
+        /// a participant aborts. If a session ends inside, the departure policy decides. If the session is still waiting to
+        /// enter the barrier, it gives up its place, and the call returns at once.
         ///
         /// Errors: BAD_REQUEST, SESSION_REQUIRED and the other SESSION reasons, BARRIER_BROKEN, BARRIER_NOT_THERE, NOT_SERVED,
         /// OUTCOME_UNKNOWN, STOPPING.
@@ -5481,8 +5656,8 @@ pub mod barrier_service_client {
                 .insert(GrpcMethod::new("quorate.v1.BarrierService", "WatchBarrier"));
             self.inner.server_streaming(req, path, codec).await
         }
-        /// Breaks the current generation: nobody passes, and all waiting calls fail with the given reason. Only a participant
-        /// may do this.
+        /// Breaks the current generation: nobody passes, and all participants get the given reason. Only a session that waits,
+        /// is inside, or passed the last generation may do this.
         ///
         /// The call also closes a barrier that stays open, and any session may do that. Sessions that enter later wait again.
         /// Safe to retry with a `request_id`.
@@ -5534,10 +5709,14 @@ pub mod barrier_service_server {
         ///
         /// A session then keeps its place. Repeat the call with the same `request_id` to continue to wait; if all participants
         /// have arrived in the meantime, it returns the same response. Without a session, the agent opens one for the call: if
-        /// the call ends before all participants have arrived, the place is lost.
+        /// the call ends before all participants have arrived, the place is lost. If the agent ends, repeat the call at another
+        /// one with the same `request_id` or `participant`, and it takes the place over.
         ///
-        /// Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, or a participant left),
-        /// BARRIER_MISMATCH, LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
+        /// A participant that missed the end of a generation gets BARRIER_BROKEN from its next call, once.
+        ///
+        /// Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, a participant left, or the others
+        /// went on), BARRIER_MISMATCH, BARRIER_NOT_THERE (another session took the place), CLUSTER_STATE (a member is too old
+        /// for results), LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
         async fn enter_barrier(
             &self,
             request: tonic::Request<super::EnterBarrierRequest>,
@@ -5562,10 +5741,10 @@ pub mod barrier_service_server {
             tonic::Response<Self::AwaitBarrierStream>,
             tonic::Status,
         >;
-        /// Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier or their sessions have
-        /// ended, or until the call is cancelled or reaches its deadline. Repeat the call with the same `request_id` to
-        /// continue to wait. If the session is still waiting to enter the barrier, it gives up its place, and the call returns
-        /// at once.
+        /// Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier, or until the call is
+        /// cancelled or reaches its deadline. Repeat the call with the same `request_id` to continue to wait. The call fails if
+        /// a participant aborts. If a session ends inside, the departure policy decides. If the session is still waiting to
+        /// enter the barrier, it gives up its place, and the call returns at once.
         ///
         /// Errors: BAD_REQUEST, SESSION_REQUIRED and the other SESSION reasons, BARRIER_BROKEN, BARRIER_NOT_THERE, NOT_SERVED,
         /// OUTCOME_UNKNOWN, STOPPING.
@@ -5613,8 +5792,8 @@ pub mod barrier_service_server {
             tonic::Response<Self::WatchBarrierStream>,
             tonic::Status,
         >;
-        /// Breaks the current generation: nobody passes, and all waiting calls fail with the given reason. Only a participant
-        /// may do this.
+        /// Breaks the current generation: nobody passes, and all participants get the given reason. Only a session that waits,
+        /// is inside, or passed the last generation may do this.
         ///
         /// The call also closes a barrier that stays open, and any session may do that. Sessions that enter later wait again.
         /// Safe to retry with a `request_id`.
@@ -5630,8 +5809,8 @@ pub mod barrier_service_server {
         >;
     }
     /// Barriers, which a set of participants passes together or not at all. A barrier can be used again and again: each use
-    /// is a generation, with a rising number. A double barrier also makes its participants wait for each other when they
-    /// leave.
+    /// is a generation. All participants of a generation get the same result. A double barrier also makes its participants
+    /// wait for each other when they leave.
     #[derive(Debug)]
     pub struct BarrierServiceServer<T> {
         inner: Arc<T>,
@@ -7028,7 +7207,11 @@ pub struct Quorum {
 }
 /// Request message for GetQuorum.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct GetQuorumRequest {}
+pub struct GetQuorumRequest {
+    /// True to check only that the agent answers. The call then never blocks, and promises no `valid_duration`.
+    #[prost(bool, tag = "1")]
+    pub probe: bool,
+}
 /// Response message for GetQuorum.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GetQuorumResponse {
@@ -7048,6 +7231,14 @@ pub struct WatchQuorumResponse {
     /// Cluster state that this message reflects.
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
+    /// Time for which the node is guaranteed to have quorum, counted from the moment when it sent this message; unset
+    /// without quorum.
+    #[prost(message, optional, tag = "4")]
+    pub valid_duration: ::core::option::Option<::prost_types::Duration>,
+    /// The end of `valid_duration` by the wall clock of the node. On the same machine, take the earlier of the two: then a
+    /// message that you read late promises nothing.
+    #[prost(message, optional, tag = "5")]
+    pub valid_until_time: ::core::option::Option<::prost_types::Timestamp>,
     /// Content of the message.
     #[prost(oneof = "watch_quorum_response::Message", tags = "2, 3")]
     pub message: ::core::option::Option<watch_quorum_response::Message>,
@@ -7424,8 +7615,10 @@ pub mod quorum_service_client {
         /// Streams the quorum status of the answering node: the current status first, then every change. Sends bookmarks while
         /// nothing changes.
         ///
-        /// A loss is sent when the node's lease has expired, which is before any other view can get quorum. The stream ends
-        /// only when the client cancels the call, or with STOPPING when the agent stops. Errors: LIMIT_REACHED.
+        /// While the node has quorum, each message promises that for `valid_duration`, and the next one comes after a third of
+        /// that time. Stop when the last promise is over, whether or not a message says so: no view without this node has quorum
+        /// before that. The stream ends only when the client cancels the call, or with STOPPING when the agent stops. Errors:
+        /// LIMIT_REACHED.
         pub async fn watch_quorum(
             &mut self,
             request: impl tonic::IntoRequest<super::WatchQuorumRequest>,
@@ -7642,8 +7835,10 @@ pub mod quorum_service_server {
         /// Streams the quorum status of the answering node: the current status first, then every change. Sends bookmarks while
         /// nothing changes.
         ///
-        /// A loss is sent when the node's lease has expired, which is before any other view can get quorum. The stream ends
-        /// only when the client cancels the call, or with STOPPING when the agent stops. Errors: LIMIT_REACHED.
+        /// While the node has quorum, each message promises that for `valid_duration`, and the next one comes after a third of
+        /// that time. Stop when the last promise is over, whether or not a message says so: no view without this node has quorum
+        /// before that. The stream ends only when the client cancels the call, or with STOPPING when the agent stops. Errors:
+        /// LIMIT_REACHED.
         async fn watch_quorum(
             &self,
             request: tonic::Request<super::WatchQuorumRequest>,
@@ -12161,6 +12356,10 @@ pub struct WatchEventsRequest {
     /// Sends only names and barriers whose paths begin with this prefix: at most 1,024 bytes. Empty means all.
     #[prost(string, tag = "3")]
     pub path_prefix: ::prost::alloc::string::String,
+    /// True to get the views with `missed` too, such as those of the other side of a partition. The stream then has every
+    /// view once, or a snapshot that tells of a gap.
+    #[prost(bool, tag = "4")]
+    pub with_missed_views: bool,
     /// True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
     /// `header.stale` says so in each message. A stream of only views, transitions and quorum always goes on, since it
     /// reports the loss.
@@ -12730,7 +12929,7 @@ pub mod event_service_client {
         }
         /// Streams a snapshot first, then every event as it happens. Sends bookmarks while nothing happens.
         ///
-        /// Views: the stream contains every view exactly once, even if it is resumed with a cursor at another agent.
+        /// Views: as in MembershipService.WatchMembership, their causes add up to the members of the agent's view.
         /// TransitionStarted, ViewStable and Quorum describe only the answering node. A resumed stream repeats only those that
         /// still apply.
         ///
@@ -12858,7 +13057,7 @@ pub mod event_service_server {
             + 'static;
         /// Streams a snapshot first, then every event as it happens. Sends bookmarks while nothing happens.
         ///
-        /// Views: the stream contains every view exactly once, even if it is resumed with a cursor at another agent.
+        /// Views: as in MembershipService.WatchMembership, their causes add up to the members of the agent's view.
         /// TransitionStarted, ViewStable and Quorum describe only the answering node. A resumed stream repeats only those that
         /// still apply.
         ///
@@ -17136,7 +17335,7 @@ pub mod stream_calls_request {
     }
 }
 /// The response to one call.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct StreamCallsResponse {
     /// The response of the method, in the field with the same name as that of the request.
     #[prost(
@@ -17148,7 +17347,7 @@ pub struct StreamCallsResponse {
 /// Nested message and enum types in `StreamCallsResponse`.
 pub mod stream_calls_response {
     /// The response of the method, in the field with the same name as that of the request.
-    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Call {
         /// LockService.AcquireLock.
         #[prost(message, tag = "2")]

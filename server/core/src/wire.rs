@@ -6,6 +6,8 @@
 //! A *view* is the agreed member list. A *grant* gives quorum to one view, under a new epoch. A *seat* is the node that
 //! represents a cluster (*site*) in a cluster of clusters.
 
+mod barrier;
+mod barrier_state;
 mod coordination;
 mod entry;
 mod recovery;
@@ -17,6 +19,10 @@ pub mod snapshot;
 
 use alloc::{boxed::Box, string::String, sync::Arc, vec::Vec};
 
+pub use barrier::{
+    AbortReason, Absence, Absences, Absentee, Arrival, BarrierTimer, Departure, Ending, Entrance, Outcome,
+    ParticipantId, Parties, Plan,
+};
 pub use coordination::{Batch, CoordinationMessage, Head, LogState, SnapshotChunk};
 pub use entry::{Begin, Entry, EntryKind, Participant};
 pub use recovery::{
@@ -24,8 +30,7 @@ pub use recovery::{
     UnitState,
 };
 pub use request::{
-    AbortReason, Act, Answer, Claim, Denial, Departure, Done, LimitKind, Mode, NameKind, Opening, Parties, Permission,
-    Plan, RangeKind, Request,
+    Act, Answer, Claim, Denial, Done, LimitKind, Mode, NameKind, Opening, Permission, RangeKind, Request,
 };
 pub use roles::{Election, ReplicaReport, RoleOrders};
 pub use safety::{FenceAction, FenceJob, FenceResult, Guard, NodeOrders, NodeSafety, UnitSafety, Watchdog};

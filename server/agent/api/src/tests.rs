@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod member_changes;
+
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use quorate_agent_host::clock::wall;
@@ -107,7 +109,7 @@ impl TestApi {
     }
 
     async fn watch(&self, cursor: &str) -> Streaming<WatchEventsResponse> {
-        let request = WatchEventsRequest { cursor: cursor.into(), ..<_>::default() };
+        let request = WatchEventsRequest { cursor: cursor.into(), with_missed_views: true, ..<_>::default() };
         self.events().watch_events(request).await.unwrap().into_inner()
     }
 
@@ -412,8 +414,12 @@ async fn figures_arrive_at_requested_interval() {
 #[tokio::test]
 async fn bad_cursors_are_refused() {
     let api = api().await;
-    let foreign = super::shared::cursor::CursorCodec::of("other", tokio::sync::watch::channel(None).1)
-        .write(&quorate_agent_runtime::driver::ViewCursor::default());
+    let foreign = super::shared::cursor::CursorCodec::of(
+        "other",
+        tokio::sync::watch::channel(None).1,
+        api.fake.handle.watch_features(),
+    )
+    .write(&quorate_agent_runtime::driver::ViewCursor::default());
     for cursor in ["x".to_owned(), "!!".to_owned(), foreign] {
         let status = api.events().watch_events(WatchEventsRequest { cursor, ..<_>::default() }).await.unwrap_err();
         assert_eq!(reason(&status), (Code::InvalidArgument, "BAD_CURSOR".into()));

@@ -182,7 +182,11 @@ impl Config {
     fn profile(&self) -> Profile {
         let scheme = if self.tls.api.is_some() || self.tls.api_authority { "https" } else { "http" };
         let etcd_address = self.etcd_advertise.clone().or(self.etcd_listen.map(|listen| self.reachable(listen)));
+        let api_address = self.api_advertise.clone().unwrap_or_else(|| self.reachable(self.api_listen));
+        // On another machine, a loopback address would lead programs to their own agent.
+        let is_reachable = !crate::is_loopback(&api_address) || self.networks.iter().all(NetworkConfig::is_loopback);
         Profile {
+            api_address: if is_reachable { api_address } else { String::new() },
             features: self.features(),
             seat: <_>::default(),
             candidacy: self.quorum.vote,

@@ -169,7 +169,7 @@ fn recovery_client(channel: Channel) -> RecoveryServiceClient<Channel> {
 }
 
 async fn quorum(channel: Channel) -> Result<v1::Quorum, Failure> {
-    let response = QuorumServiceClient::new(channel).get_quorum(v1::GetQuorumRequest {}).await?;
+    let response = QuorumServiceClient::new(channel).get_quorum(v1::GetQuorumRequest { probe: true }).await?;
     Ok(response.into_inner().quorum.unwrap_or_default())
 }
 

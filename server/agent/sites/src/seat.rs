@@ -105,7 +105,10 @@ pub(super) async fn run(
     let consensus = consensus.await.map_err(|error| error.to_string())?;
 
     let mut settings = quorate_core::Settings { seat: Some(number), secret, ..config.settings(identity.clone()) };
-    Arc::make_mut(&mut settings.profile).features = features;
+    let profile = Arc::make_mut(&mut settings.profile);
+    profile.features = features;
+    // A seat moves to another machine within one view, so `ListSites` tells its address.
+    profile.api_address.clear();
     let gate = OutputGate::new(&state);
     let seed = Uuid::new_v4().as_u64_pair().0;
     let mut node = Node::resume(settings, state, seed).map_err(|error| error.to_string())?;

@@ -302,7 +302,16 @@ mod tests {
 
     fn head(revision: u64) -> Record {
         let (origin, epoch, revision) = (Epoch(1), Epoch(1), Revision(revision));
-        Record::Head { origin, epoch, begin: None, revision, generations: 0, held_off: false, rules_revision: 0 }
+        Record::Head {
+            origin,
+            epoch,
+            begin: None,
+            revision,
+            generations: 0,
+            held_off: false,
+            rules_revision: 0,
+            has_barrier_results: false,
+        }
     }
 
     #[test]

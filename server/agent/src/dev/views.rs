@@ -110,7 +110,7 @@ async fn fetch_view(channel: Channel, level: Option<&'static str>) -> Option<Agr
     let both = async {
         tokio::join!(
             views.get_view(at_level(GetViewRequest {}, level)),
-            quorum.get_quorum(at_level(GetQuorumRequest {}, level))
+            quorum.get_quorum(at_level(GetQuorumRequest { probe: true }, level))
         )
     };
     let (view, quorum) = timeout(Duration::from_secs(2), both).await.ok()?;

@@ -149,6 +149,7 @@ fn report_to_pb(report: &Report) -> pb::Report {
         seat_identity: quorum::seat_to_pb(report.profile.seat).1,
         etcd_url: report.profile.etcd_url.clone(),
         http_address: report.profile.http_address.clone(),
+        api_address: report.profile.api_address.clone(),
         features_used: report.features_used.0,
         disk_fault: report.has_disk_fault,
     }
@@ -184,6 +185,7 @@ fn report(from: pb::Report) -> Result<Arc<Report>, WireError> {
             seat: quorum::seat(from.seat_ability, from.seat_identity),
             etcd_url: text("report.etcd_url", from.etcd_url)?,
             http_address: text("report.http_address", from.http_address)?,
+            api_address: text("report.api_address", from.api_address)?,
         }),
         features_used: Features(from.features_used),
         has_disk_fault: from.disk_fault,

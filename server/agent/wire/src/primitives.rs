@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use quorate_core::{
     types::{
-        Address, Boot, Cause, CauseKind, Duration, Epoch, Identity, Incarnation, Loss, Member, Members, Network,
-        NodeId, ServiceName, Sighting, Slot, Token, ViewId, ViewRecord, WallTime,
+        Address, Boot, Cause, CauseKind, Duration, Epoch, Identity, Incarnation, Loss, Member, MemberDetails, Members,
+        Network, NodeId, ServiceName, Sighting, Slot, Token, ViewId, ViewRecord, WallTime,
     },
     wire::{Goodbye, Refusal, RejectReason},
 };
@@ -13,6 +13,7 @@ use quorate_proto::{peer::v1 as pb, v1};
 
 use super::{
     bounds::{WireError, id, list, name, network, required, text, truncate},
+    quorum::{labels, labels_to_pb},
     values::millis,
 };
 
@@ -117,6 +118,8 @@ pub(super) fn members_to_pb(members: &[Member]) -> Vec<pb::Member> {
     let convert = |member: &Member| pb::Member {
         identity: Some(identity_to_pb(&member.identity)),
         since_incarnation: member.since.0,
+        labels: labels_to_pb(&member.details.labels),
+        api_address: member.details.api_address.clone(),
     };
     members.iter().map(convert).collect()
 }
@@ -124,7 +127,9 @@ pub(super) fn members_to_pb(members: &[Member]) -> Vec<pb::Member> {
 pub(super) fn members(from: Vec<pb::Member>) -> Result<Members, WireError> {
     let members: Vec<Member> = list("members", from, |from| {
         let since = Incarnation(from.since_incarnation);
-        Ok(Member { identity: identity("member.identity", from.identity)?, since })
+        let details =
+            MemberDetails { labels: labels(from.labels)?, api_address: text("member.api_address", from.api_address)? };
+        Ok(Member { identity: identity("member.identity", from.identity)?, since, details: Arc::new(details) })
     })?;
     Ok(members.into())
 }

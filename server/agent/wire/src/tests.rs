@@ -97,7 +97,7 @@ fn view() -> Arc<ViewRecord> {
     };
     Arc::new(ViewRecord {
         id: view_id(5),
-        members: vec![Member { identity: identity("n1"), since: Incarnation(2) }].into(),
+        members: vec![Member::new(identity("n1"), Incarnation(2))].into(),
         parents: vec![view_id(3), view_id(4)],
         causes: CAUSES.iter().map(cause).collect(),
         committed: WallTime(1_700_000_000_000),
@@ -131,6 +131,7 @@ fn report() -> Arc<Report> {
         profile: Arc::new(Profile {
             etcd_url: "http://10.0.0.1:2379".into(),
             http_address: "10.0.0.1:7601".into(),
+            api_address: "10.0.0.1:7401".into(),
             candidacy: Candidacy::Witness,
             bootstrap_expect: 3,
             labels: vec![("rack".into(), "7".into()), ("zone".into(), "a".into())],

@@ -6,7 +6,7 @@ use core::{fmt, str::FromStr};
 use super::rules::is_name;
 use crate::{
     types::{Path, Secret, ServiceName},
-    wire::Act,
+    wire::{Act, Entrance},
 };
 
 /// A right of an account.
@@ -118,9 +118,10 @@ impl Need {
     pub fn for_act(act: &Act) -> Option<Self> {
         let path = match act {
             Act::Acquire(claim) => &claim.path,
-            Act::Bind { path, .. } | Act::Proclaim { path, .. } | Act::Enter { path, .. } | Act::Abort { path, .. } => {
-                path
-            }
+            Act::Bind { path, .. }
+            | Act::Proclaim { path, .. }
+            | Act::Enter(Entrance { path, .. })
+            | Act::Abort { path, .. } => path,
             Act::EndReservation { path } => path.as_ref()?,
             Act::Open(_) | Act::Renew | Act::Close | Act::Sync | Act::EndSession { .. } => return None,
             Act::Unbind { .. } | Act::Release { .. } | Act::Leave { .. } | Act::HolderEnded { .. } => return None,

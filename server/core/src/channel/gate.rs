@@ -281,7 +281,7 @@ mod tests {
 
     fn install_view(gate: &mut Gate, incarnation: u64, members: &[Identity]) {
         let id = ViewId { incarnation: Incarnation(incarnation), controller: NodeName::new("me").unwrap() };
-        let members = members.iter().map(|identity| Member { identity: identity.clone(), since: Incarnation(1) });
+        let members = members.iter().map(|identity| Member::new(identity.clone(), Incarnation(1)));
         gate.on_view(&Arc::new(ViewRecord::plain(id, members.collect(), vec![])));
     }
 

@@ -2,7 +2,7 @@
 
 use alloc::{collections::VecDeque, vec::Vec};
 
-use super::state::{StateChange, StateEvent};
+use super::state::{BarrierStep, StateChange, StateEvent};
 use crate::types::Revision;
 
 /// Maximum number of stored changes.
@@ -52,6 +52,10 @@ impl History {
 fn bytes(change: &StateChange) -> usize {
     match &change.event {
         StateEvent::Bound(binding) | StateEvent::Unbound { binding, .. } => 192 + binding.value.len(),
+        StateEvent::Barrier {
+            step: BarrierStep::Released(outcome) | BarrierStep::Completed(outcome) | BarrierStep::Aborted(outcome),
+            ..
+        } => outcome.bytes(),
         _ => 128,
     }
 }

@@ -109,6 +109,7 @@ fn bytes(entry: &Entry) -> usize {
         EntryKind::Request { request, .. } => match &request.act {
             Act::Bind { value, .. } | Act::Proclaim { value, .. } => value.len(),
             Act::Acquire(claim) => claim.value.len(),
+            Act::Enter(entrance) => entrance.value.len(),
             _ => 0,
         },
         EntryKind::Expire(_)

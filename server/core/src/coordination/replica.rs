@@ -7,13 +7,13 @@ use super::{
     history::History,
     log::Log,
     request_ids::{MAX_REQUEST_IDS, RequestIds},
-    state::{Applied, Record, State, StateEvent},
+    state::{Applied, BarrierStep, Record, State, StateEvent, call_digest},
     timers::{TimerKey, Timers},
 };
 use crate::{
     settings::Limits,
     types::{Epoch, Instant, Revision},
-    wire::{Begin, Denial, Entry, EntryKind, Head, LimitKind, Request},
+    wire::{BarrierTimer, Begin, Denial, Entry, EntryKind, Head, LimitKind, Request},
 };
 
 /// One node's copy of the log, and the state that results from it.
@@ -165,8 +165,23 @@ impl Replica {
             self.timers.start(now, clock.clone());
         }
         for change in &applied.changes {
-            if let StateEvent::Ended { session, .. } = &change.event {
-                self.timers.stop(&TimerKey::Session(*session));
+            if let StateEvent::Barrier { path, step: BarrierStep::Released(result), .. } = &change.event {
+                let calls = result
+                    .participants()
+                    .iter()
+                    .filter_map(|passed| call_digest(path, &passed.name, passed.call.as_ref()));
+                calls.for_each(|digest| self.request_ids.insert(now, digest));
+            }
+            match &change.event {
+                StateEvent::Ended { session, .. } => self.timers.stop(&TimerKey::Session(*session)),
+                StateEvent::Barrier { path, generation, step: BarrierStep::Released(_) | BarrierStep::Aborted(_) } => {
+                    for timer in [BarrierTimer::Deadline, BarrierTimer::LastCall, BarrierTimer::Unused] {
+                        if !self.state.awaits_barrier_timer(path, *generation, timer) {
+                            self.timers.stop(&TimerKey::Barrier(path.clone(), *generation, timer));
+                        }
+                    }
+                }
+                _ => {}
             }
         }
         applied
@@ -180,9 +195,9 @@ impl Replica {
                 let delayed = self.state.name(path.as_str()).and_then(|name| name.reservation);
                 delayed.filter(|delay| delay.since == since).map(|_| EntryKind::ReservationExpired { path, since })
             }
-            TimerKey::Barrier(path, generation) => {
-                let current = self.state.barrier(path.as_str()).filter(|barrier| barrier.generation == generation);
-                current.map(|_| EntryKind::BarrierTimedOut { path, generation })
+            TimerKey::Barrier(path, generation, timer) => {
+                let is_awaited = self.state.awaits_barrier_timer(&path, generation, timer);
+                is_awaited.then_some(EntryKind::BarrierTimedOut { path, generation, timer })
             }
             TimerKey::HoldOff => self.state.is_held_off().then_some(EntryKind::LostSessionsExpired),
         }
@@ -203,7 +218,7 @@ mod tests {
         coordination::leader::snapshot_chunks,
         settings::Limits,
         types::{Duration, Epoch, Instant, NodeName, Path, Revision, Secret, SessionId},
-        wire::{Act, Denial, Entry, EntryKind, Opening, Request},
+        wire::{Act, Denial, Departure, Done, Entrance, Entry, EntryKind, Opening, Parties, Plan, Request},
     };
 
     #[test]
@@ -235,6 +250,45 @@ mod tests {
             replica.request_ids.expire(Instant::ZERO + Duration::from_secs(seconds));
             assert_eq!(replica.check_request_id(&bind(0)).is_err(), is_refused);
         }
+    }
+
+    #[test]
+    fn b2_retry_of_a_call_is_refused_after_its_barrier_has_dropped_the_result() {
+        let (mut replica, node, secret) =
+            (Replica::new(State::new(Epoch(1), false), Revision(0)), NodeName::lowest(), Secret([7; 16]));
+        let mut run = |request: Request| {
+            replica.check_request_id(&request)?;
+            let kind = EntryKind::Request { from: (node.clone(), 0), request };
+            replica.propose(Instant::ZERO, Epoch(1), kind, &Limits::default()).1.outcome
+        };
+        let mut call = |id: u32| {
+            let (ttl, (label, group, client, participant, value)) = (Duration::from_secs(5), <_>::default());
+            let opening = Opening { ttl, secret, label, group, client, node: node.clone(), member: None };
+            let opened = run(Request { session: None, id: None, act: Act::Open(opening), permission: None });
+            let Ok(Done::Opened { session, .. }) = opened else { panic!("{opened:?}") };
+            let plan = Plan {
+                parties: Parties::Count(1),
+                double: false,
+                departure: Departure::Abort,
+                deadline: None,
+                stays_open: false,
+            };
+            let (path, node, call) = (Path::new("b").unwrap(), node.clone(), Some(alloc::format!("{id}").into()));
+            let act = Act::Enter(Entrance {
+                path,
+                plan,
+                node,
+                participant,
+                generation: None,
+                value,
+                call,
+                has_results: true,
+            });
+            run(Request { session: Some((session, secret)), id: Some("own".into()), act, permission: None })
+        };
+        (0..40).for_each(|id| drop(call(id).unwrap()));
+        assert!(matches!(call(39), Ok(Done::Passed { generation: 40, .. })));
+        assert_eq!(call(0), Err(Denial::Forgotten));
     }
 
     #[test]

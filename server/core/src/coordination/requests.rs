@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     types::{Epoch, Path, Revision, SessionId},
-    wire::{Act, Answer, Denial, Done, Request},
+    wire::{Act, Answer, Denial, Done, Entrance, Request},
 };
 
 /// Maximum number of requests that are sent and not answered.
@@ -63,13 +63,12 @@ struct PendingRequest {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 enum WaitKey {
     Name(Path, SessionId),
-    Barrier(Path),
+    Barrier(Path, SessionId),
     Session(SessionId),
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 struct Wait {
-    session: SessionId,
     until: WaitUntil,
     event: WaitEvent,
 }
@@ -81,7 +80,7 @@ enum WaitEvent {
     /// The session ends, or loses the name.
     Loss,
     /// All participants have entered the barrier, or left it.
-    Passage { generation: u64, is_leaving: bool },
+    Passage,
 }
 
 impl PendingRequests {
@@ -211,11 +210,11 @@ impl PendingRequests {
             out.push(Effect::Reply { caller_id, reply: Reply::Answer(answer), last: false });
         }
         let key = match (event, path) {
-            (WaitEvent::Passage { .. }, Some(path)) => WaitKey::Barrier(path),
+            (WaitEvent::Passage, Some(path)) => WaitKey::Barrier(path, session),
             (_, Some(path)) => WaitKey::Name(path, session),
             (_, None) => WaitKey::Session(session),
         };
-        self.add_wait(key, caller_id, Wait { session, until, event });
+        self.add_wait(key, caller_id, Wait { until, event });
     }
 
     fn add_wait(&mut self, key: WaitKey, caller_id: u64, wait: Wait) {
@@ -265,12 +264,10 @@ impl PendingRequests {
                 self.resolve_waits(&WaitKey::Session(*session), out, |_| Some(Reply::Lost(*end)));
             }
             StateEvent::Barrier { path, generation, step } => {
-                let key = WaitKey::Barrier(path.clone());
-                let outcome_for = |wait: &Wait| match barrier_outcome(wait, *generation, step)? {
-                    Err(Denial::NotThere) if has_ended(wait.session) => Some(Err(Denial::SessionEnded)),
-                    outcome => Some(outcome),
-                };
-                self.resolve_waits(&key, out, |wait| outcome_for(wait).map(|outcome| Reply::Answer(answer(outcome))));
+                for (session, outcome) in barrier_outcomes(*generation, step, has_ended) {
+                    let key = WaitKey::Barrier(path.clone(), session);
+                    self.resolve_waits(&key, out, |_| Some(Reply::Answer(answer(outcome.clone()))));
+                }
             }
             StateEvent::GrantBegan { .. } | StateEvent::Rules(_) | StateEvent::Opened { .. } => {}
         }
@@ -304,28 +301,31 @@ fn next_event(done: &Done, act: &Act, until: WaitUntil) -> Option<(WaitEvent, Op
         (Done::Held { .. }, Act::Acquire(claim), WaitUntil::Lost) => Some((WaitEvent::Loss, Some(claim.path.clone()))),
         (Done::Bound { .. }, Act::Bind { path, .. }, WaitUntil::Lost) => Some((WaitEvent::Loss, Some(path.clone()))),
         (Done::Opened { .. } | Done::Renewed { .. }, _, WaitUntil::Lost) => Some((WaitEvent::Loss, None)),
-        (Done::Entered { generation }, Act::Enter { path, .. }, _) => {
-            Some((WaitEvent::Passage { generation: *generation, is_leaving: false }, Some(path.clone())))
-        }
-        (Done::Leaving { generation }, Act::Leave { path }, _) => {
-            Some((WaitEvent::Passage { generation: *generation, is_leaving: true }, Some(path.clone())))
-        }
+        (Done::Entered { .. }, Act::Enter(Entrance { path, .. }), _)
+        | (Done::Leaving { .. }, Act::Leave { path }, _) => Some((WaitEvent::Passage, Some(path.clone()))),
         _ => None,
     }
 }
 
-/// Returns the result of a wait at a barrier, if this step ends the wait.
-fn barrier_outcome(wait: &Wait, step_generation: u64, step: &BarrierStep) -> Option<Result<Done, Denial>> {
-    let WaitEvent::Passage { generation, is_leaving } = wait.event else { return None };
-    match step {
-        BarrierStep::Released if step_generation == generation && !is_leaving => Some(Ok(Done::Passed { generation })),
-        BarrierStep::Completed if step_generation == generation && is_leaving => Some(Ok(Done::Left { generation })),
-        BarrierStep::Aborted(reason) if step_generation == generation => {
-            Some(Err(Denial::Broken { generation, reason: reason.clone() }))
+/// Returns the sessions whose waits a step of a barrier ends, each with its result.
+fn barrier_outcomes(
+    generation: u64,
+    step: &BarrierStep,
+    has_ended: impl Fn(SessionId) -> bool,
+) -> Vec<(SessionId, Result<Done, Denial>)> {
+    let single = match step {
+        BarrierStep::Released(outcome) | BarrierStep::Completed(outcome) | BarrierStep::Aborted(outcome) => {
+            let answer = outcome.answer();
+            return outcome.participants().iter().map(|participant| (participant.session, answer.clone())).collect();
         }
-        BarrierStep::Withdrawn(session) if *session == wait.session => Some(Err(Denial::NotThere)),
-        _ => None,
-    }
+        BarrierStep::Arrived(_) | BarrierStep::Left(_) | BarrierStep::Closed => return Vec::new(),
+        BarrierStep::Withdrawn(session) if has_ended(*session) => (*session, Err(Denial::SessionEnded)),
+        BarrierStep::Withdrawn(session) => (*session, Err(Denial::NotThere)),
+        BarrierStep::Called(session) => (*session, Ok(Done::Called { generation })),
+        BarrierStep::Missed(session, denial) => (*session, Err(denial.clone())),
+        BarrierStep::Admitted(session, done) => (*session, Ok(done.clone())),
+    };
+    Vec::from([single])
 }
 
 /// Builds the last reply to a request.

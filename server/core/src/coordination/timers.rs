@@ -10,7 +10,10 @@ use alloc::{
 };
 
 use super::state::{Clock, State};
-use crate::types::{Duration, Instant, Path, Revision, SessionId};
+use crate::{
+    types::{Duration, Instant, Path, Revision, SessionId},
+    wire::BarrierTimer,
+};
 
 /// The purpose of a timer.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -19,8 +22,8 @@ pub enum TimerKey {
     Session(SessionId),
     /// The reservation of a name, made at this revision, ends.
     Reservation(Path, Revision),
-    /// This generation of a barrier times out.
-    Barrier(Path, u64),
+    /// A timer of this generation of a barrier expires.
+    Barrier(Path, u64, BarrierTimer),
     /// The reservation of all names after a loss of the state ends.
     HoldOff,
 }
@@ -48,7 +51,7 @@ impl Timers {
         let (key, span) = match clock {
             Clock::Session(id, span) => (TimerKey::Session(id), span),
             Clock::Delay(path, since, span) => (TimerKey::Reservation(path, since), span),
-            Clock::Barrier(path, generation, span) => (TimerKey::Barrier(path, generation), span),
+            Clock::Barrier(path, generation, timer, span) => (TimerKey::Barrier(path, generation, timer), span),
             Clock::HoldOff(span) => (TimerKey::HoldOff, span),
         };
         let deadline = self.counted_time(now) + with_margin(span);
@@ -109,7 +112,9 @@ impl Timers {
             match key {
                 TimerKey::Session(id) => state.session(*id).map(|_| Clock::Session(*id, remaining)),
                 TimerKey::Reservation(path, since) => Some(Clock::Delay(path.clone(), *since, remaining)),
-                TimerKey::Barrier(path, generation) => Some(Clock::Barrier(path.clone(), *generation, remaining)),
+                TimerKey::Barrier(path, generation, timer) => {
+                    Some(Clock::Barrier(path.clone(), *generation, *timer, remaining))
+                }
                 TimerKey::HoldOff => Some(Clock::HoldOff(remaining)),
             }
         };

@@ -3,7 +3,7 @@
 use alloc::{format, string::String, vec::Vec};
 
 use super::Integration;
-use crate::types::{Cause, CauseKind, Identity, NodeName, Sighting};
+use crate::types::{Cause, CauseKind, NodeName, Sighting, join_kind};
 
 /// Maximum number of sightings (reports of a loss) listed for one node.
 const MAX_SIGHTINGS: usize = 8;
@@ -15,30 +15,31 @@ impl Integration {
     pub(super) fn causes(&self) -> Vec<Cause> {
         let removed = self.members().filter(|identity| !self.map.has(&identity.name));
         let mut causes: Vec<Cause> = removed.map(|identity| self.removal_cause(&identity.name)).collect();
+        let earlier: Vec<_> = self.history.iter().map(AsRef::as_ref).collect();
         for identity in self.map.iter() {
             if !self.current.as_ref().is_some_and(|view| view.contains(identity)) {
-                causes.push(cause(self.join_kind(identity), &identity.name));
+                causes.push(Cause::new(join_kind(&earlier, identity), &identity.name));
             }
         }
         if causes.is_empty() {
             let unsettled = |name: &&NodeName| self.reports.get(name).is_some_and(|report| report.unsettled);
             let name = self.map.names().find(unsettled).unwrap_or(&self.me.name);
-            causes.push(cause(CauseKind::Interrupted, name));
+            causes.push(Cause::new(CauseKind::Interrupted, name));
         }
         causes
     }
 
     fn removal_cause(&self, name: &NodeName) -> Cause {
         if let Some(reason) = self.evictions.reason(name) {
-            return Cause { detail: String::from(reason), ..cause(CauseKind::Evicted, name) };
+            return Cause { detail: String::from(reason), ..Cause::new(CauseKind::Evicted, name) };
         }
         if self.reports.get(name).is_some_and(|report| report.leaving) {
-            return cause(CauseKind::Left, name);
+            return Cause::new(CauseKind::Left, name);
         }
         if self.reports.iter().any(|report| report.unresponsive.contains(name)) {
-            return cause(CauseKind::Unresponsive, name);
+            return Cause::new(CauseKind::Unresponsive, name);
         }
-        Cause { sightings: self.sightings(name), ..cause(CauseKind::Lost, name) }
+        Cause { sightings: self.sightings(name), ..Cause::new(CauseKind::Lost, name) }
     }
 
     /// Returns the nodes that report the loss of a node, each with the channel and the failure.
@@ -56,18 +57,6 @@ impl Integration {
         sightings.truncate(MAX_SIGHTINGS);
         sightings
     }
-
-    fn join_kind(&self, identity: &Identity) -> CauseKind {
-        if self.history.iter().any(|view| view.contains(identity)) {
-            return CauseKind::Returned;
-        }
-        let known = self.history.iter().any(|view| view.member(&identity.name).is_some());
-        if known { CauseKind::Restarted } else { CauseKind::Joined }
-    }
-}
-
-fn cause(kind: CauseKind, name: &NodeName) -> Cause {
-    Cause { kind, name: name.clone(), sightings: Vec::new(), detail: String::new() }
 }
 
 /// One sentence that sums up the causes.

@@ -189,7 +189,7 @@ mod tests {
     /// Installs a view of the first `members` nodes. Returns the nodes that the node asks for summaries.
     fn install(node: &mut Integration, members: usize) -> Vec<NodeName> {
         let id = ViewId { incarnation: Incarnation(members as u64), controller: identity(0).name };
-        let member = |identity| Member { identity, since: Incarnation(1) };
+        let member = |identity| Member::new(identity, Incarnation(1));
         let view = ViewRecord::plain(id, (0..members).map(identity).map(member).collect(), vec![]);
         for member in &view.members {
             node.reports.intern(&member.identity.name);

@@ -5,7 +5,7 @@ use alloc::{collections::BTreeSet, vec::Vec};
 
 use super::{Effect, Node};
 use crate::{
-    quorum::Explanation,
+    quorum::{Explanation, NoQuorumReason, QuorumStatus},
     types::{Duration, Instant, NodeName, Now},
 };
 
@@ -21,6 +21,8 @@ pub(super) enum Departure {
         deadline: Instant,
         max_deadline: Instant,
     },
+    /// All is handed over. The node promises no more quorum, and stays until its last promise is over (M3).
+    KeepingPromises,
     Leaving,
 }
 
@@ -88,6 +90,23 @@ impl Node {
         }
     }
 
+    /// Returns the time for which a client may rely on quorum, and keeps the node from leaving before that (M3). The others
+    /// would not wait for the lease of a node that has left.
+    pub fn promise_quorum(&mut self, now: Now) -> Option<Duration> {
+        let (.., remaining) = self.quorum.granted(now).filter(|_| self.departure != Departure::KeepingPromises)?;
+        self.promised_until = self.promised_until.max(now.at + remaining);
+        Some(remaining)
+    }
+
+    /// Returns the status of quorum for a client, with a promise for its remaining time.
+    pub fn promised_status(&mut self, now: Now) -> QuorumStatus {
+        let status = self.quorum.status(now);
+        if status.granted.is_some() && self.promise_quorum(now).is_none() {
+            return QuorumStatus { granted: None, lack: Some(NoQuorumReason::Leaving), ..status };
+        }
+        status
+    }
+
     /// Returns the longest wait of a departure: the time to stop services, plus the time to hand over vote and lead.
     #[must_use]
     pub fn max_departure_time(&self) -> Duration {
@@ -129,6 +148,9 @@ impl Node {
         if let Departure::HandingOver { deadline, .. } = self.departure
             && (is_handed_over() || has_timed_out(deadline))
         {
+            self.departure = Departure::KeepingPromises;
+        }
+        if self.departure == Departure::KeepingPromises && self.promised_until <= now.at {
             self.departure = Departure::Leaving;
             self.channels.gate.leaving = true;
             self.quorum(|quorum, out| quorum.on_leave(now, out));

@@ -82,6 +82,8 @@ pub struct Node {
     voter_peers: BTreeSet<NodeName>,
     needed_links: BTreeMap<NodeName, NeededLink>,
     departure: Departure,
+    /// The end of the last promise of quorum to a client.
+    promised_until: Instant,
     readiness_state: ReadinessState,
     pending: VecDeque<LayerEffect>,
     changed_nodes: BTreeSet<NodeName>,
@@ -151,6 +153,7 @@ impl Node {
             voter_peers: BTreeSet::new(),
             needed_links: BTreeMap::new(),
             departure: Departure::Staying,
+            promised_until: Instant::ZERO,
             readiness_state: ReadinessState::default(),
             pending: VecDeque::new(),
             changed_nodes: BTreeSet::new(),

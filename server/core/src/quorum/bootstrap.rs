@@ -248,8 +248,7 @@ mod tests {
 
     fn view(size: u8) -> Arc<ViewRecord> {
         let id = ViewId { incarnation: Incarnation(size.into()), controller: node(1).name };
-        let members: Vec<_> =
-            (1..=size).map(|number| Member { identity: node(number), since: id.incarnation }).collect();
+        let members: Vec<_> = (1..=size).map(|number| Member::new(node(number), id.incarnation)).collect();
         Arc::new(ViewRecord::plain(id, members.into(), Vec::new()))
     }
 

@@ -60,10 +60,8 @@ impl RecordedGrants {
         let mut recorded = Self::default();
         for (epoch, members) in grants {
             let id = ViewId { incarnation: Incarnation(*epoch), controller: members[0].name.clone() };
-            let members: alloc::vec::Vec<_> = members
-                .iter()
-                .map(|identity| Member { identity: (*identity).clone(), since: id.incarnation })
-                .collect();
+            let members: alloc::vec::Vec<_> =
+                members.iter().map(|identity| Member::new((*identity).clone(), id.incarnation)).collect();
             recorded.on_proposal(*epoch, &Arc::new(ViewRecord::plain(id, members.into(), alloc::vec![])));
             recorded.on_done(*epoch, Some(&Applied::Granted { epoch: Epoch(*epoch) }));
         }

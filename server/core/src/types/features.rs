@@ -8,7 +8,7 @@ use core::{fmt, ops::BitOr};
 pub struct Features(pub u64);
 
 /// The features of this release and their names. A bit and its name never change, and are never reused.
-const FEATURE_NAMES: [(Features, &str); 8] = [
+const FEATURE_NAMES: [(Features, &str); 10] = [
     (Features::ACCESS_RULES, "access-rules"),
     (Features::TICKETS, "tickets"),
     (Features::VALUE_HISTORY, "value-history"),
@@ -17,6 +17,8 @@ const FEATURE_NAMES: [(Features, &str); 8] = [
     (Features::ROLES, "roles"),
     (Features::ETCD_KEYS, "etcd-keys"),
     (Features::NAMED_RISKS, "named-risks"),
+    (Features::MEMBER_CURSORS, "member-cursors"),
+    (Features::BARRIER_RESULTS, "barrier-results"),
 ];
 
 impl Features {
@@ -36,8 +38,12 @@ impl Features {
     pub const ETCD_KEYS: Self = Self(1 << 6);
     /// `accept_risks`, `resource_name` and `promoted.replication`. An agent without it would drop them from definitions.
     pub const NAMED_RISKS: Self = Self(1 << 7);
+    /// Cursors that list the members of their reader. An agent without it would refuse to resume a stream.
+    pub const MEMBER_CURSORS: Self = Self(1 << 8);
+    /// Results, values and rendezvous of barriers. An agent without it would let other participants pass.
+    pub const BARRIER_RESULTS: Self = Self(1 << 9);
     /// The features that the previous release lacks. Only these can be disabled.
-    pub const NEW: Self = Self::NAMED_RISKS;
+    pub const NEW: Self = Self(Self::NAMED_RISKS.0 | Self::MEMBER_CURSORS.0 | Self::BARRIER_RESULTS.0);
 
     /// All features of this release.
     #[must_use]
@@ -96,7 +102,7 @@ impl BitOr for Features {
     }
 }
 
-/// Prints the names, separated by commas. A feature of a later release has its number instead, as in `feature-8`.
+/// Prints the names, separated by commas. A feature of a later release has its number instead, as in `feature-63`.
 impl fmt::Display for Features {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = |single: Self| match FEATURE_NAMES.into_iter().find(|(feature, _)| *feature == single) {

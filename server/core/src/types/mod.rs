@@ -6,6 +6,7 @@ pub mod fencing;
 mod history;
 mod ids;
 mod loss;
+mod member_changes;
 mod networks;
 mod quorum;
 pub mod resource;
@@ -18,9 +19,10 @@ pub use features::Features;
 pub use history::{History, Resume};
 pub use ids::{Address, Boot, ConnId, DeviceName, Identity, NameError, Network, NodeId, NodeName, ServiceName, Slot};
 pub use loss::Loss;
+pub use member_changes::{KnownMembers, join_kind};
 pub use networks::{Networks, Reach};
 pub use quorum::{
     Candidacy, ClusterUid, DiskFault, Epoch, Grant, Profile, SeatAbility, Suffrage, Voter, VoterPolicy, VoterSets,
 };
 pub use time::{Duration, Instant, Now, WallTime};
-pub use view::{Cause, CauseKind, Incarnation, Member, Members, Sighting, ViewId, ViewRecord};
+pub use view::{Cause, CauseKind, Incarnation, Member, MemberDetails, Members, Sighting, ViewId, ViewRecord};

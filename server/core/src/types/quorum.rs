@@ -183,6 +183,8 @@ pub struct Profile {
     pub etcd_url: String,
     /// The address of the node's metrics, as `host:port`; empty if it serves none.
     pub http_address: String,
+    /// The address of the node's API, as `host:port`; empty if other members cannot reach it.
+    pub api_address: String,
 }
 
 /// State of a node's disk in which another voter should lead.
@@ -218,8 +220,9 @@ impl SeatAbility {
 
 impl Default for Profile {
     fn default() -> Self {
-        let (candidacy, bootstrap_expect, labels, seat, etcd_url, http_address) = <_>::default();
-        Self { candidacy, bootstrap_expect, labels, seat, etcd_url, http_address, features: super::Features::known() }
+        let (candidacy, bootstrap_expect, labels, seat, etcd_url, http_address, api_address) = <_>::default();
+        let features = super::Features::known();
+        Self { candidacy, bootstrap_expect, labels, seat, etcd_url, http_address, api_address, features }
     }
 }
 

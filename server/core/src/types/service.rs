@@ -292,6 +292,12 @@ impl Service {
         Some((self.placement.with.as_ref()?, rules))
     }
 
+    /// Returns whether the service has a role whose scores tell which instance has the data.
+    #[must_use]
+    pub fn has_score(&self) -> bool {
+        self.role().and_then(|role| role.as_role()).is_some_and(|(_, rules)| rules.has_score_command)
+    }
+
     /// Returns whether the service is storage: a known kind of storage, or any service whose definition requires fencing.
     #[must_use]
     pub fn is_storage(&self) -> bool {

@@ -1,6 +1,6 @@
 //! Types of views: their identity, their members, and the causes of their transitions.
 
-use alloc::{string::String, vec::Vec};
+use alloc::{string::String, sync::Arc, vec::Vec};
 use core::{fmt, ops::Deref};
 
 use super::{Duration, Identity, Loss, Network, NodeName, WallTime};
@@ -51,6 +51,25 @@ pub struct Member {
     pub identity: Identity,
     /// Incarnation of the view with which this boot entered the cluster.
     pub since: Incarnation,
+    /// What this boot tells programs about itself (M2).
+    pub details: Arc<MemberDetails>,
+}
+
+impl Member {
+    /// Returns a member without details.
+    #[must_use]
+    pub fn new(identity: Identity, since: Incarnation) -> Self {
+        Self { identity, since, details: Arc::default() }
+    }
+}
+
+/// The labels and the address of a member.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
+pub struct MemberDetails {
+    /// Labels, in order of their keys.
+    pub labels: Vec<(String, String)>,
+    /// The address of its API, as `host:port`; empty if other members cannot reach it.
+    pub api_address: String,
 }
 
 /// The members of a view, in rank order, with an index for look-up by name.
@@ -164,6 +183,14 @@ pub struct Cause {
     pub detail: String,
 }
 
+impl Cause {
+    /// Returns a cause without observations.
+    #[must_use]
+    pub fn new(kind: CauseKind, name: &NodeName) -> Self {
+        Self { kind, name: name.clone(), sightings: Vec::new(), detail: String::new() }
+    }
+}
+
 /// A cause of a transition.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum CauseKind {
@@ -183,6 +210,14 @@ pub enum CauseKind {
     Unresponsive,
     /// The same members had to agree again, because a transition was interrupted.
     Interrupted,
+}
+
+impl CauseKind {
+    /// Returns whether the node is no member afterwards.
+    #[must_use]
+    pub fn is_departure(self) -> bool {
+        matches!(self, Self::Lost | Self::Left | Self::Evicted | Self::Unresponsive)
+    }
 }
 
 /// An observation of one node about another, on one channel.

@@ -2,7 +2,7 @@
 
 use alloc::{string::String, sync::Arc, vec::Vec};
 
-use super::request::Request;
+use super::{barrier::BarrierTimer, request::Request};
 use crate::types::{Duration, Epoch, Identity, NodeName, Path, Revision, SessionId, ViewId};
 
 /// One change in the log.
@@ -38,12 +38,14 @@ pub enum EntryKind {
         /// The revision at which the reservation began.
         since: Revision,
     },
-    /// A barrier was not passed in time.
+    /// A timer of a barrier expired.
     BarrierTimedOut {
         /// The barrier.
         path: Path,
         /// The generation.
         generation: u64,
+        /// The purpose of the timer.
+        timer: BarrierTimer,
     },
     /// After a loss of the state, no name could be acquired. All lost sessions have expired now, so that wait ends.
     LostSessionsExpired,

@@ -1,8 +1,9 @@
 //! Requests of clients about sessions, names and barriers, and the answers. A *name* is a path that a session holds as
 //! a lock, an election or a binding. If the session expires, the name stays *reserved* for a while.
 
-use alloc::{string::String, sync::Arc, vec::Vec};
+use alloc::sync::Arc;
 
+use super::barrier::{AbortReason, Absences, Entrance, Outcome};
 use crate::types::{Duration, Epoch, Identity, NodeName, Path, Revision, Secret, SessionId, Token};
 
 /// A request of a client.
@@ -96,18 +97,7 @@ pub enum Act {
         value: Arc<[u8]>,
     },
     /// Enter a barrier.
-    Enter {
-        /// The barrier.
-        path: Path,
-        /// The settings of the barrier. All participants must give the same.
-        plan: Plan,
-        /// The node that the participant used.
-        node: NodeName,
-        /// A participant that returns under the same name takes its earlier place; empty for none.
-        participant: Arc<str>,
-        /// The generation to pass, if it may have been passed already.
-        generation: Option<u64>,
-    },
+    Enter(Entrance),
     /// Leave a double barrier, or stop waiting at a barrier.
     Leave {
         /// The barrier.
@@ -192,51 +182,6 @@ pub enum Mode {
     Counted(u32),
 }
 
-/// The settings of a barrier.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct Plan {
-    /// The participants that it waits for.
-    pub parties: Parties,
-    /// Whether the participants also leave together.
-    pub double: bool,
-    /// Policy for the departure of a participant.
-    pub departure: Departure,
-    /// Time for a generation to gather; no limit if none.
-    pub deadline: Option<Duration>,
-    /// Whether it stays open after it was passed, until somebody closes it.
-    pub stays_open: bool,
-}
-
-/// The participants that a barrier waits for.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub enum Parties {
-    /// This many sessions.
-    Count(u32),
-    /// One session from each member with these labels. The view at the first arrival counts.
-    Members {
-        /// The labels, in order of their keys; all members if there are none.
-        labels: Vec<(String, String)>,
-    },
-    /// All sessions of a group.
-    Group {
-        /// The group.
-        name: Arc<str>,
-        /// The smallest number of sessions.
-        least: u32,
-    },
-}
-
-/// Policy of a barrier for the departure of a participant.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub enum Departure {
-    /// The generation is aborted.
-    Abort,
-    /// The barrier waits for a replacement.
-    Wait,
-    /// The barrier waits for one participant fewer.
-    Shrink,
-}
-
 /// The answer to a request.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Answer {
@@ -297,11 +242,20 @@ pub enum Done {
     Entered {
         /// The generation.
         generation: u64,
+        /// The revision of the request.
+        since: Revision,
+    },
+    /// The barrier is full. The agent must confirm that its caller still waits, by entering again.
+    Called {
+        /// The generation.
+        generation: u64,
     },
     /// All participants have arrived, so the session has passed.
     Passed {
         /// The generation.
         generation: u64,
+        /// Its result, unless that is forgotten.
+        result: Option<Arc<Outcome>>,
     },
     /// The session is leaving the barrier, and waits for others.
     Leaving {
@@ -312,6 +266,8 @@ pub enum Done {
     Left {
         /// The generation.
         generation: u64,
+        /// The participants that ended inside, or that had not arrived.
+        absent: Absences,
     },
     /// The generation was aborted.
     Aborted {
@@ -320,6 +276,18 @@ pub enum Done {
     },
     /// The answer contains the current revision.
     Synced,
+}
+
+impl Done {
+    /// Returns the part that a session remembers. A barrier has the rest.
+    #[must_use]
+    pub fn without_details(&self) -> Self {
+        match self {
+            Self::Passed { generation, .. } => Self::Passed { generation: *generation, result: None },
+            Self::Left { generation, .. } => Self::Left { generation: *generation, absent: Absences::default() },
+            other => other.clone(),
+        }
+    }
 }
 
 /// Why a request was refused.
@@ -361,6 +329,10 @@ pub enum Denial {
     },
     /// The barrier exists with different settings.
     OtherPlan,
+    /// The session waits at the barrier with another name or value.
+    OtherValue,
+    /// The session is inside the barrier, and must leave it first.
+    Inside,
     /// The barrier does not exist, or the session is not there.
     NotThere,
     /// The barrier waits for a group to which the session does not belong.
@@ -371,6 +343,8 @@ pub enum Denial {
         generation: u64,
         /// The reason.
         reason: AbortReason,
+        /// The participants that were missing.
+        absent: Absences,
     },
     /// The request, or the generation of its barrier, ended so long ago that its result is unknown.
     Forgotten,
@@ -428,6 +402,8 @@ pub enum LimitKind {
     AccountSessions,
     /// Names, places in queues and barriers of one account.
     AccountNames,
+    /// Bytes of the values at one barrier.
+    BarrierValueBytes,
 }
 
 /// The request values that have an allowed range.
@@ -439,21 +415,8 @@ pub enum RangeKind {
     Delay,
     /// The holders of a counted lock.
     Holders,
-    /// The participants of a barrier.
+    /// The participants of a barrier: its plan selects nobody.
     Parties,
     /// A generation of a barrier.
     Generation,
-}
-
-/// Why a generation was aborted.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub enum AbortReason {
-    /// A participant requested it.
-    Requested(Arc<str>),
-    /// The time limit was exceeded.
-    Overdue,
-    /// A participant departed.
-    Departed(SessionId),
-    /// A member of the view departed.
-    MemberDeparted(NodeName),
 }

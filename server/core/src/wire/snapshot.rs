@@ -2,16 +2,19 @@
 //! from which the state is rebuilt. A *name* is a lock, an election or a binding. A *grant* gives quorum to one view.
 
 use alloc::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    boxed::Box,
+    collections::{BTreeSet, VecDeque},
     sync::Arc,
 };
 use core::hash::Hasher;
 
 use siphasher::sip::SipHasher13;
 
+pub use super::barrier_state::{Arrivals, Barrier, BarrierPart, LastCall, Memory, PastGeneration, Phase, Visitors};
 use super::{
+    barrier::BarrierTimer,
     entry::Begin,
-    request::{AbortReason, Done, Mode, NameKind, Plan},
+    request::{Done, Mode, NameKind},
 };
 use crate::types::{Duration, Epoch, Identity, NodeName, Path, Revision, Secret, SessionId, Token};
 
@@ -34,6 +37,8 @@ pub enum Record {
         held_off: bool,
         /// The revision of the access rules.
         rules_revision: u64,
+        /// Whether barriers have results.
+        has_barrier_results: bool,
     },
     /// A session. Its names and barriers have records of their own.
     Session(Session),
@@ -64,12 +69,19 @@ pub enum Record {
         /// The details.
         waiter: Waiter,
     },
-    /// A barrier. Visits follow.
+    /// A barrier. Its parts and visits follow.
     Barrier {
         /// The barrier.
         path: Path,
         /// The state of the barrier.
-        barrier: Barrier,
+        barrier: Box<Barrier>,
+    },
+    /// A part of a barrier.
+    BarrierPart {
+        /// The barrier.
+        path: Path,
+        /// The part.
+        part: BarrierPart,
     },
     /// A session has been at a barrier.
     Visit {
@@ -77,6 +89,8 @@ pub enum Record {
         path: Path,
         /// The session.
         session: SessionId,
+        /// The name of the participant that it stands for; empty for none.
+        participant: Arc<str>,
     },
     /// A running timer, with the remaining time.
     Clock(Clock),
@@ -91,8 +105,10 @@ impl Record {
             Self::Session(session) => session.bytes() + session.done.len() * 96,
             Self::Holder { path, holder, .. } => path.as_str().len() + holder.value.len() + 96,
             Self::Waiter { path, waiter, .. } => path.as_str().len() + waiter.value.len() + 96,
-            Self::Barrier { path, barrier } => path.as_str().len() + 96 * (barrier.arrived.len() + 4),
-            Self::Name { path, .. } | Self::Visit { path, .. } => path.as_str().len() + 64,
+            Self::Barrier { path, barrier } => path.as_str().len() + barrier.bytes(),
+            Self::BarrierPart { path, part } => path.as_str().len() + part.bytes(),
+            Self::Name { path, .. } => path.as_str().len() + 64,
+            Self::Visit { path, participant, .. } => path.as_str().len() + participant.len() + 64,
             Self::Clock(_) => 64,
         }
     }
@@ -219,62 +235,6 @@ pub struct Waiter {
     pub delay: Duration,
 }
 
-/// A barrier.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct Barrier {
-    /// Its settings.
-    pub plan: Plan,
-    /// The current generation. It also rises when the barrier was forgotten in between.
-    pub generation: u64,
-    /// The phase of the current generation.
-    pub phase: Phase,
-    /// The participants that have arrived; at a double barrier also those inside.
-    pub arrived: BTreeMap<SessionId, Arrival>,
-    /// The participants that are leaving.
-    pub leaving: BTreeSet<SessionId>,
-    /// The participants of the next generation that arrived while others were inside.
-    pub early: BTreeMap<SessionId, Arrival>,
-    /// The nodes that the barrier waits for when it waits for all members.
-    pub nodes: BTreeSet<NodeName>,
-    /// The number of participants that the barrier waits for otherwise, including those that have arrived.
-    pub wanted: u32,
-    /// The results of the last generations.
-    pub past: VecDeque<PastGeneration>,
-    /// The number of sessions that have visited the barrier.
-    pub visitors: usize,
-}
-
-/// The arrival of a session at a barrier.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct Arrival {
-    /// The node that it used.
-    pub node: NodeName,
-    /// The name of the participant. A session with the same name takes its place; empty for none.
-    pub participant: Arc<str>,
-}
-
-/// The phase of a generation.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub enum Phase {
-    /// Some participants are missing.
-    Gathering,
-    /// All participants have passed, and are inside.
-    Inside,
-    /// The barrier is open: new participants pass at once.
-    Open,
-}
-
-/// The result of a generation.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct PastGeneration {
-    /// The generation.
-    pub generation: u64,
-    /// Whether its participants passed.
-    pub released: bool,
-    /// The reason, if the generation was aborted.
-    pub aborted: Option<AbortReason>,
-}
-
 /// A timer to start.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Clock {
@@ -282,8 +242,8 @@ pub enum Clock {
     Session(SessionId, Duration),
     /// The reservation of the name, which began at this revision, ends after this time.
     Delay(Path, Revision, Duration),
-    /// The generation of the barrier ends after this time.
-    Barrier(Path, u64, Duration),
+    /// A timer of this generation of the barrier expires after this time.
+    Barrier(Path, u64, BarrierTimer, Duration),
     /// The wait for the sessions of a lost state ends after this time.
     HoldOff(Duration),
 }

@@ -1,125 +1,40 @@
 //! `BarrierService`: points that participants pass together or not at all.
 
-use std::time::Duration;
+mod enter;
 
 use quorate_agent_runtime::{driver::NodeReader, subscribers::Interest};
 use quorate_core::{
     coordination::{StateChange, StateEvent},
     types::Path,
-    wire::{Act, Denial, Departure, Done, Parties, Plan},
+    wire::{Act, Denial, Done},
 };
 use quorate_proto::v1::{
     self, AbortBarrierRequest, AbortBarrierResponse, AwaitBarrierRequest, AwaitBarrierResponse, BarrierPassed,
-    BarrierPlan, Bookmark, DeparturePolicy, EnterBarrierRequest, EnterBarrierResponse, GetBarrierRequest,
-    GetBarrierResponse, GroupParties, LeaveBarrierRequest, LeaveBarrierResponse, ListBarriersRequest,
-    ListBarriersResponse, MemberParties, NoBarrier, WatchBarrierRequest, WatchBarrierResponse, await_barrier_response,
-    barrier_plan, barrier_service_server::BarrierService, watch_barrier_response::Message,
+    Bookmark, EnterBarrierRequest, EnterBarrierResponse, GetBarrierRequest, GetBarrierResponse, LeaveBarrierRequest,
+    LeaveBarrierResponse, ListBarriersRequest, ListBarriersResponse, NoBarrier, WatchBarrierRequest,
+    WatchBarrierResponse, await_barrier_response, barrier_service_server::BarrierService,
+    watch_barrier_response::Message,
 };
 use tokio::time::timeout;
-use tonic::{Extensions, Request, Response};
+use tonic::{Request, Response};
 
+use self::enter::enter;
 use super::shared::{
+    barriers::{absentees, barrier, barriers},
     context::{Caller, Handlers, RpcResult, RpcStream, mark_filtered},
-    coordination::{barrier, barriers},
     error::ApiError,
-    implicit::ImplicitSession,
     object_watch::{ObjectUpdate, ObjectWatch},
     page::{self, PageTokens},
-    request::{claimable_path, is_latest, label, parse_duration, path, request_id},
+    request::{is_latest, label, path, request_id},
     watch::{BOOKMARK_INTERVAL, Watch, stream},
 };
 
-/// TTL of an implicit session, which lasts for one call.
-const IMPLICIT_SESSION_TTL: Duration = Duration::from_secs(5);
 /// Default number of barriers in a page.
 const DEFAULT_PAGE_SIZE: usize = 100;
-
-fn parse_plan(plan: Option<BarrierPlan>) -> Result<Plan, ApiError> {
-    let invalid = |field, problem: &str| ApiError::bad_request(field, problem.to_owned());
-    let plan = plan.ok_or_else(|| invalid("plan", "is missing"))?;
-    let departure = match plan.departure() {
-        DeparturePolicy::Unspecified | DeparturePolicy::Abort => Departure::Abort,
-        DeparturePolicy::Wait => Departure::Wait,
-        DeparturePolicy::Shrink => Departure::Shrink,
-    };
-    let parties = match plan.parties.ok_or_else(|| invalid("plan.parties", "needs count, members or group"))? {
-        barrier_plan::Parties::Count(count) => Parties::Count(count),
-        barrier_plan::Parties::Members(MemberParties { labels }) => {
-            let mut labels: Vec<_> = labels.into_iter().collect();
-            labels.sort();
-            for (key, value) in &labels {
-                label("plan.members.labels", key)?;
-                label("plan.members.labels", value)?;
-            }
-            Parties::Members { labels }
-        }
-        barrier_plan::Parties::Group(GroupParties { name, least }) => {
-            if name.is_empty() {
-                return Err(invalid("plan.group.name", "is missing"));
-            }
-            Parties::Group { name: label("plan.group.name", &name)?, least }
-        }
-    };
-    let deadline = plan.deadline.map(|deadline| parse_duration("plan.deadline", deadline)).transpose()?;
-    if deadline.is_some_and(|deadline| deadline.is_zero()) {
-        return Err(invalid("plan.deadline", "must be more than 0; unset for no limit"));
-    }
-    if plan.stays_open && plan.is_double {
-        return Err(invalid("plan.stays_open", "is not allowed together with is_double"));
-    }
-    Ok(Plan { parties, double: plan.is_double, departure, deadline, stays_open: plan.stays_open })
-}
 
 fn read_barrier(access: NodeReader<'_>, path: &Path) -> Option<v1::Barrier> {
     let state = access.state()?;
     state.barrier(path.as_str()).map(|known| barrier(state, path, known))
-}
-
-/// Refuses a new barrier with `stays_open` if the account has a limit of names. The barrier would outlast the
-/// sessions that the limit counts.
-async fn check_latch(caller: &Caller, act: &Act) -> Result<(), ApiError> {
-    let Act::Enter { path, plan: Plan { stays_open: true, .. }, .. } = act else { return Ok(()) };
-    let (path, is_limited) = (path.clone(), caller.permit.permission().is_some_and(|permission| permission.names > 0));
-    if is_limited && caller.handle.inspect(move |access| read_barrier(access, &path)).await?.is_none() {
-        let resource = "new barriers that stay open, for an account with a limit of names";
-        return Err(ApiError::LimitReached { resource, limit: Some(0) });
-    }
-    Ok(())
-}
-
-async fn enter(
-    caller: &Caller,
-    request: EnterBarrierRequest,
-    extensions: &Extensions,
-) -> Result<EnterBarrierResponse, ApiError> {
-    let node = caller.info.identity.name.clone();
-    let act = Act::Enter {
-        path: claimable_path("path", &request.path)?,
-        plan: parse_plan(request.plan)?,
-        node,
-        participant: label("participant", &request.participant)?,
-        generation: (request.generation > 0).then_some(request.generation),
-    };
-    let id = request_id(&request.request_id)?;
-    check_latch(caller, &act).await?;
-    let implicit;
-    let needs_session = |plan: &Plan| plan.double || matches!(plan.parties, Parties::Group { .. });
-    let proof = if request.session.is_empty() {
-        // A participant of a double barrier, or of a group, needs a session that outlasts the call.
-        if matches!(&act, Act::Enter { plan, .. } if needs_session(plan)) {
-            return Err(ApiError::Denied(Denial::NoSession));
-        }
-        implicit =
-            ImplicitSession::open(caller, IMPLICIT_SESSION_TTL, "a call of EnterBarrier".into(), extensions).await?;
-        implicit.proof()
-    } else {
-        caller.session_proof(&request.session)?
-    };
-    let (done, revision) = caller.coordinate_queued(Some(proof), id, act).await?;
-    let Done::Passed { generation } = done else {
-        return Err(ApiError::Internal("unexpected response to EnterBarrier"));
-    };
-    Ok(EnterBarrierResponse { header: caller.header_at_revision(revision), generation })
 }
 
 #[tonic::async_trait]
@@ -146,8 +61,8 @@ impl BarrierService for Handlers {
                     Err(_) => yield AwaitBarrierResponse { header: caller.header(), message: Some(Message::Bookmark(Bookmark {})) },
                 }
             };
-            let EnterBarrierResponse { header, generation } = entered?;
-            yield AwaitBarrierResponse { header, message: Some(Message::Passed(BarrierPassed { generation })) };
+            let EnterBarrierResponse { header, generation, result } = entered?;
+            yield AwaitBarrierResponse { header, message: Some(Message::Passed(BarrierPassed { generation, result })) };
         })))
     }
 
@@ -157,10 +72,14 @@ impl BarrierService for Handlers {
         let (proof, id) = (caller.session_proof(&request.session)?, request_id(&request.request_id)?);
         let act = Act::Leave { path: path("path", &request.path)? };
         let (done, revision) = caller.coordinate_queued(Some(proof), id, act).await?;
-        let Done::Left { generation } = done else {
+        let Done::Left { generation, absent } = done else {
             return Err(ApiError::Internal("unexpected response to LeaveBarrier").into());
         };
-        Ok(Response::new(LeaveBarrierResponse { header: caller.header_at_revision(revision), generation }))
+        Ok(Response::new(LeaveBarrierResponse {
+            header: caller.header_at_revision(revision),
+            generation,
+            absent: absentees(&absent),
+        }))
     }
 
     async fn get_barrier(&self, request: Request<GetBarrierRequest>) -> RpcResult<GetBarrierResponse> {

@@ -12,6 +12,7 @@ use quorate_agent_runtime::{
 use quorate_core::{
     access::PathFilter,
     coordination::{State, StateChange, StateEvent, state::BarrierStep},
+    wire::Ending,
 };
 use quorate_proto::v1::{
     self, BarrierStepKind, CoordinationSnapshot, EventKind, NameChange, NameUnbound, SessionChange, SessionEnded,
@@ -20,13 +21,13 @@ use quorate_proto::v1::{
 use tokio::sync::watch;
 
 use crate::shared::{
+    barriers::{barriers, break_text},
     change_feed::{ChangeFeed, ChangeFeedItem},
     context::{Caller, Context},
-    coordination::{barriers, binding, binding_size, bindings, duration, end_reason, free_text, session},
+    coordination::{binding, binding_size, bindings, duration, end_reason, free_text, session},
     cursor::LogPosition,
     error::ApiError,
     page::split_by_size,
-    reasons::abort_text,
 };
 
 /// Filter for events of sessions, names and barriers.
@@ -106,31 +107,36 @@ impl CoordinationFilter {
                 event::Kind::Name(NameChange { revision, change: Some(name_change::Change::Unbound(unbound)) })
             }
             StateEvent::Barrier { path, generation, step } if self.barriers && has_prefix(path.as_str()) => {
-                event::Kind::Barrier(barrier_step(revision, path.as_str(), *generation, step))
+                event::Kind::Barrier(barrier_step(revision, path.as_str(), *generation, step)?)
             }
             _ => return None,
         })
     }
 }
 
-fn barrier_step(revision: u64, path: &str, generation: u64, step: &BarrierStep) -> v1::BarrierStep {
+fn barrier_step(revision: u64, path: &str, generation: u64, step: &BarrierStep) -> Option<v1::BarrierStep> {
     let (kind, session, broken) = match step {
         BarrierStep::Arrived(session) => (BarrierStepKind::Arrived, Some(session), None),
         BarrierStep::Withdrawn(session) => (BarrierStepKind::Gone, Some(session), None),
-        BarrierStep::Released => (BarrierStepKind::Released, None, None),
+        BarrierStep::Released(_) => (BarrierStepKind::Released, None, None),
         BarrierStep::Left(session) => (BarrierStepKind::Left, Some(session), None),
-        BarrierStep::Completed => (BarrierStepKind::Completed, None, None),
+        BarrierStep::Completed(_) => (BarrierStepKind::Completed, None, None),
         BarrierStep::Closed => (BarrierStepKind::Closed, None, None),
-        BarrierStep::Aborted(reason) => (BarrierStepKind::Broken, None, Some(abort_text(reason))),
+        BarrierStep::Aborted(outcome) => {
+            let Ending::Broken(reason) = &outcome.ending else { return None };
+            (BarrierStepKind::Broken, None, Some(break_text(reason, &outcome.absent)))
+        }
+        // These concern one caller alone.
+        BarrierStep::Called(_) | BarrierStep::Missed(..) | BarrierStep::Admitted(..) => return None,
     };
-    v1::BarrierStep {
+    Some(v1::BarrierStep {
         revision,
         path: path.to_owned(),
         generation,
         kind: kind.into(),
         session_id: session.map(ToString::to_string).unwrap_or_default(),
         broken: broken.unwrap_or_default(),
-    }
+    })
 }
 
 /// The current state of sessions, names and barriers.

@@ -72,9 +72,12 @@ impl EventService for Handlers {
 
     async fn watch_events(&self, request: Request<WatchEventsRequest>) -> RpcResult<Self::WatchEventsStream> {
         let caller = Caller::of(&request)?;
-        let WatchEventsRequest { cursor, kinds: kind_numbers, path_prefix, .. } = request.into_inner();
+        let WatchEventsRequest { cursor, kinds: kind_numbers, path_prefix, with_missed_views, .. } =
+            request.into_inner();
         let prefix = caller.readable_prefix("path_prefix", path_prefix)?;
-        let watch = EventWatch::open(&caller, &cursor, parse_kinds(&kind_numbers, "event", 9)?, prefix).await?;
+        let watch =
+            EventWatch::open(&caller, &cursor, parse_kinds(&kind_numbers, "event", 9)?, prefix, with_missed_views)
+                .await?;
         Ok(Response::new(Box::pin(stream(watch, caller.permit))))
     }
 

@@ -48,13 +48,19 @@ impl EventWatch {
     ///
     /// # Errors
     /// Those of [`ClusterFeed::open`].
-    pub async fn open(caller: &Caller, cursor: &str, kinds: Vec<EventKind>, prefix: String) -> Result<Self, ApiError> {
+    pub async fn open(
+        caller: &Caller,
+        cursor: &str,
+        kinds: Vec<EventKind>,
+        prefix: String,
+        with_missed_views: bool,
+    ) -> Result<Self, ApiError> {
         let (_, position) = caller.cursors.read_both(cursor)?;
         let refusals = kinds.contains(&EventKind::Refusal).then(|| caller.gate.audit.refusals());
         if refusals.is_some() {
             caller.require(Need::Right(Right::Root))?;
         }
-        let feed = ClusterFeed::open(caller, cursor, false).await?;
+        let feed = ClusterFeed::open(caller, cursor, false).await?.with_missed_views(with_missed_views);
         let coordination =
             CoordinationFilter::of(&kinds, prefix).map(|filter| CoordinationFeed::new(caller, filter, position));
         let has_recovery = kinds.is_empty() || kinds.contains(&EventKind::Recovery);

@@ -17,7 +17,7 @@ use quorate_proto::v1::{
 };
 use tonic::{Request, Response};
 
-use self::watch::{MembershipWatch, figures_interval};
+use self::watch::MembershipWatch;
 use super::shared::{
     context::{Caller, Handlers, RpcResult, RpcStream},
     deadline::with_deadline,
@@ -140,9 +140,7 @@ impl MembershipService for Handlers {
         request: Request<WatchMembershipRequest>,
     ) -> RpcResult<Self::WatchMembershipStream> {
         let caller = Caller::of(&request)?;
-        let request = request.into_inner();
-        let interval = figures_interval(request.figures_interval)?;
-        let watch = MembershipWatch::open(&caller, &request.cursor, interval).await?;
+        let watch = MembershipWatch::open(&caller, request.into_inner()).await?;
         Ok(Response::new(Box::pin(stream(watch, caller.permit))))
     }
 

@@ -6,8 +6,8 @@ use futures_util::future::OptionFuture;
 use quorate_agent_runtime::driver::{ClusterEvent, StreamStart, ViewCursor};
 use quorate_core::types::ViewId;
 use quorate_proto::v1::{
-    Bookmark, MembershipSnapshot, NodeForgotten, SnapshotReason, WatchMembershipResponse, event::Kind,
-    watch_membership_response::Message,
+    Bookmark, MembershipSnapshot, NodeForgotten, SnapshotReason, WatchMembershipRequest, WatchMembershipResponse,
+    event::Kind, watch_membership_response::Message,
 };
 use tokio::time::{Interval, MissedTickBehavior, interval_at};
 
@@ -27,10 +27,7 @@ const MIN_FIGURES_INTERVAL: Duration = Duration::from_millis(100);
 const MAX_FIGURES_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// Checks the time between two reports of figures.
-///
-/// # Errors
-/// [`ApiError::BadRequest`].
-pub fn figures_interval(requested: Option<prost_types::Duration>) -> Result<Option<Duration>, ApiError> {
+fn figures_interval(requested: Option<prost_types::Duration>) -> Result<Option<Duration>, ApiError> {
     let Some(requested) = requested else { return Ok(None) };
     let interval = u64::try_from(requested.seconds).ok().zip(u32::try_from(requested.nanos).ok());
     let interval = interval
@@ -53,12 +50,13 @@ pub struct MembershipWatch {
 }
 
 impl MembershipWatch {
-    /// Opens a stream after `cursor`, with figures at this interval.
+    /// Opens a stream.
     ///
     /// # Errors
-    /// Those of [`ClusterFeed::open`].
-    pub async fn open(caller: &Caller, cursor: &str, figures: Option<Duration>) -> Result<Self, ApiError> {
-        let feed = ClusterFeed::open(caller, cursor, true).await?;
+    /// [`ApiError::BadRequest`], and those of [`ClusterFeed::open`].
+    pub async fn open(caller: &Caller, request: WatchMembershipRequest) -> Result<Self, ApiError> {
+        let figures = figures_interval(request.figures_interval)?;
+        let feed = ClusterFeed::open(caller, &request.cursor, true).await?.with_missed_views(request.with_missed_views);
         let figures = figures.map(|interval| {
             let mut ticks = interval_at(tokio::time::Instant::now() + interval, interval);
             ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -2,52 +2,37 @@
 
 mod force;
 mod form;
+mod watch;
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::collections::BTreeSet;
 
-use quorate_agent_runtime::driver::QuorumState;
 use quorate_core::{
     database::ChangeKind,
-    quorum::{Advice, Explanation, NoQuorumReason, QuorumStatus},
+    quorum::{Advice, Explanation},
     settings::MAX_VOTERS,
     types::{Candidacy, NodeName, Voter, VoterPolicy},
 };
 use quorate_proto::v1::{
-    self, Bookmark, ExplainQuorumRequest, ExplainQuorumResponse, ForceNewClusterRequest, ForceNewClusterResponse,
+    self, ExplainQuorumRequest, ExplainQuorumResponse, ForceNewClusterRequest, ForceNewClusterResponse,
     FormClusterRequest, FormClusterResponse, GetQuorumRequest, GetQuorumResponse, ListVotersRequest,
     ListVotersResponse, SetVotersRequest, SetVotersResponse, VoterMode, WatchQuorumRequest, WatchQuorumResponse,
-    quorum_service_server::QuorumService, watch_quorum_response::Message,
+    quorum_service_server::QuorumService,
 };
-use tokio::{sync::watch, time::timeout};
 use tonic::{Request, Response};
 
+use self::watch::QuorumWatch;
 use super::shared::{
-    context::{Caller, Context, Handlers, RpcResult, RpcStream, WatchSlot},
+    context::{Caller, Handlers, RpcResult, RpcStream},
     error::ApiError,
     map,
+    promises::promise,
     quorum::{permanent_loss_advice, quorum},
     request::node_name,
-    watch::{self as stream, BOOKMARK_INTERVAL, Watch},
+    watch::stream,
 };
-
-/// Maximum time that a response waits while quorum passes from one epoch to the next.
-const RENEWAL_TIMEOUT: Duration = Duration::from_millis(900);
 
 /// Maximum number of names in a dry run.
 const MAX_NAMES: usize = 100;
-
-/// Returns the state of quorum. Between two epochs, waits for the next epoch.
-async fn status(context: &Context) -> Result<QuorumStatus, ApiError> {
-    let handle = &context.handle;
-    let mut updates = handle.watch_quorum();
-    updates.mark_unchanged();
-    let status = handle.quorum().await?;
-    if status.lack != Some(NoQuorumReason::Renewing) {
-        return Ok(status);
-    }
-    let _ = timeout(RENEWAL_TIMEOUT, updates.changed()).await;
-    Ok(handle.quorum().await?)
-}
 
 async fn voters(caller: &Caller) -> Result<ListVotersResponse, ApiError> {
     let status = caller.handle.quorum().await?;
@@ -188,14 +173,18 @@ impl QuorumService for Handlers {
 
     async fn get_quorum(&self, request: Request<GetQuorumRequest>) -> RpcResult<GetQuorumResponse> {
         let caller = Caller::of(&request)?;
-        let status = status(&caller).await?;
-        Ok(Response::new(GetQuorumResponse { header: caller.header(), quorum: Some(quorum(&status)) }))
+        let quorum = if request.get_ref().probe {
+            v1::Quorum { valid_duration: None, ..quorum(&caller.handle.quorum().await.map_err(ApiError::from)?) }
+        } else {
+            quorum(&promise(&caller.handle).await?)
+        };
+        Ok(Response::new(GetQuorumResponse { header: caller.header(), quorum: Some(quorum) }))
     }
 
     async fn watch_quorum(&self, request: Request<WatchQuorumRequest>) -> RpcResult<Self::WatchQuorumStream> {
         let caller = Caller::of(&request)?;
         let watch = QuorumWatch::open(&caller)?;
-        Ok(Response::new(Box::pin(stream::stream(watch, caller.permit))))
+        Ok(Response::new(Box::pin(stream(watch, caller.permit))))
     }
 
     async fn list_voters(&self, request: Request<ListVotersRequest>) -> RpcResult<ListVotersResponse> {
@@ -217,46 +206,5 @@ impl QuorumService for Handlers {
 
     async fn force_new_cluster(&self, request: Request<ForceNewClusterRequest>) -> RpcResult<ForceNewClusterResponse> {
         Ok(Response::new(force::force(&Caller::of(&request)?, request.into_inner()).await?))
-    }
-}
-
-/// One stream of `WatchQuorum`.
-#[derive(Debug)]
-pub struct QuorumWatch {
-    context: Arc<Context>,
-    updates: watch::Receiver<QuorumState>,
-    is_started: bool,
-    _watcher: WatchSlot,
-}
-
-impl QuorumWatch {
-    fn open(caller: &Caller) -> Result<Self, ApiError> {
-        let watcher = caller.quorum_watch_slot()?;
-        let updates = caller.handle.watch_quorum();
-        Ok(Self { context: Arc::clone(&caller.context), updates, is_started: false, _watcher: watcher })
-    }
-}
-
-impl Watch for QuorumWatch {
-    type Message = WatchQuorumResponse;
-
-    async fn next(&mut self) -> Result<Vec<WatchQuorumResponse>, ApiError> {
-        let is_idle = self.is_started
-            && tokio::select! {
-                changed = timeout(BOOKMARK_INTERVAL, self.updates.changed()) => match changed {
-                    Ok(Ok(())) => false,
-                    Ok(Err(_)) => return Err(ApiError::Stopping),
-                    Err(_) => true,
-                },
-                () = self.context.stopping.cancelled() => return Err(ApiError::Stopping),
-            };
-        let message = if is_idle {
-            Message::Bookmark(Bookmark {})
-        } else {
-            self.is_started = true;
-            self.updates.mark_unchanged();
-            Message::Quorum(quorum(&status(&self.context).await?))
-        };
-        Ok(vec![WatchQuorumResponse { header: self.context.header(), message: Some(message) }])
     }
 }

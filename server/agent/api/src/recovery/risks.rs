@@ -114,29 +114,24 @@ fn growth(old: &Service, new: &Service) -> Option<Hazard> {
     })
 }
 
-/// Returns whether a service has a role whose scores tell which instance has the data.
-pub(super) fn has_score(service: &Service) -> bool {
-    service.role().and_then(|role| role.as_role()).is_some_and(|(_, rules)| rules.has_score_command)
-}
-
 /// Returns the hazard of a database whose copies are no longer compared.
 fn lost_role(old: &Service, new: &Service) -> Option<Hazard> {
     const TEXT: &str = "without promoted.score, it may run on a copy that lacks writes: keep that key";
-    (has_score(old) && !has_score(new)).then(|| (Risk::LostWrites, TEXT.into()))
+    (old.has_score() && !new.has_score()).then(|| (Risk::LostWrites, TEXT.into()))
 }
 
 /// Returns the hazard of a change that ends all instances of a database at once. No new one then catches up with an old one.
 fn full_restart(catalog: &Catalog, old: &Service, new: &Service) -> Option<Hazard> {
     const TEXT: &str =
         "all its instances would restart at once, so none could catch up with its primary: stop it first";
-    (has_score(old) && old.is_exclusive() != new.is_exclusive() && catalog.is_wanted(&old.name))
+    (old.has_score() && old.is_exclusive() != new.is_exclusive() && catalog.is_wanted(&old.name))
         .then(|| (Risk::LostWrites, TEXT.into()))
 }
 
 /// Returns, for each database, another service that runs the same one on the same nodes.
 fn twins(catalog: &Catalog) -> BTreeMap<&ServiceName, &ServiceName> {
     let mut by_identity = BTreeMap::<_, Vec<_>>::new();
-    for service in catalog.definitions().filter(|service| has_score(service)) {
+    for service in catalog.definitions().filter(|service| service.has_score()) {
         let (v1::Service { kind, secrets, promoted, .. }, placement) =
             (definition::message(service), &service.placement);
         let program = definition::encode(&v1::Service { kind, secrets, ..<_>::default() });

@@ -65,8 +65,8 @@ impl RecoveryRpc {
     pub(super) async fn check_first_scores(&self, database: &Database, after: &Catalog) -> Result<(), ApiError> {
         let is_first = |service: &&Arc<Service>| {
             service.placement.count == Count::Every
-                && risks::has_score(service)
-                && database.rules.catalog.services.get(&service.name).is_none_or(|old| !risks::has_score(old))
+                && service.has_score()
+                && database.rules.catalog.services.get(&service.name).is_none_or(|old| !old.has_score())
         };
         let services = Vec::from_iter(after.services.values().filter(is_first));
         if services.is_empty() {

@@ -83,7 +83,7 @@ impl<T: Send + 'static> ChangeFeed<T> {
             path_filter: caller.permit.path_filter(),
             restart_reason: None,
             position,
-            idle: IdleTimer::new(caller),
+            idle: if cursor.is_some() { IdleTimer::resumed(caller) } else { IdleTimer::new(caller) },
         })
     }
 

@@ -27,7 +27,7 @@ use tonic::{Request, Response, Status};
 
 use super::{
     coalesced::Coalesced, cursor::CursorCodec, error::ApiError, etcd_status::NewestStatus, map, memory::MemoryBudget,
-    recovery_monitor::RecoveryMonitor, relay::ValueRelay,
+    promises::Promises, recovery_monitor::RecoveryMonitor, relay::ValueRelay,
 };
 
 /// Static facts about the agent, for responses.
@@ -97,6 +97,7 @@ pub struct Context {
     /// The bits of features that the cluster is known to use.
     pub(super) features: AtomicU64,
     pub(super) etcd_status: NewestStatus,
+    pub(crate) quorum_promises: Promises,
 }
 
 /// The permit of one call, with the context of the level that issued it. All work that needs a permit is a method of
@@ -138,7 +139,7 @@ impl Context {
         max_watchers: usize,
         stopping: CancellationToken,
     ) -> Self {
-        let cursors = CursorCodec::of(&info.cluster, handle.watch_cluster());
+        let cursors = CursorCodec::of(&info.cluster, handle.watch_cluster(), handle.watch_features());
         let max_watchers = max_watchers.min(Semaphore::MAX_PERMITS);
         let [watchers, quorum_watchers] = [(); 2].map(|()| Arc::new(Semaphore::new(max_watchers)));
         let recovery = RecoveryMonitor::new(handle.clone(), stopping.clone());
@@ -160,6 +161,7 @@ impl Context {
             memory: MemoryBudget::new(memory_limit()),
             features: AtomicU64::default(),
             etcd_status: NewestStatus::default(),
+            quorum_promises: Promises::default(),
         }
     }
 

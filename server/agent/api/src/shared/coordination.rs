@@ -1,4 +1,4 @@
-//! Converts sessions, names, locks, elections and barriers to messages of the public API.
+//! Converts sessions, names, locks and elections to messages of the public API.
 
 use std::time::Duration;
 
@@ -9,12 +9,12 @@ use quorate_core::{
         EndCause, State,
         state::{self, Binding},
     },
-    types::{Path, Token},
-    wire::{Departure, Mode, NameKind, Parties, Plan},
+    types::Token,
+    wire::{Mode, NameKind},
 };
-use quorate_proto::v1::{self, BarrierPlan, DeparturePolicy, EndReason, GroupParties, MemberParties, barrier_plan};
+use quorate_proto::v1::{self, EndReason};
 
-use super::{map, page::first_texts, reasons::abort_text};
+use super::{map, page::first_texts};
 
 /// Converts a fencing token to its API message.
 #[must_use]
@@ -89,7 +89,9 @@ pub fn end_reason(end: EndCause) -> EndReason {
     }
 }
 
-fn count(items: usize) -> u32 {
+/// Converts a number of items.
+#[must_use]
+pub fn count(items: usize) -> u32 {
     u32::try_from(items).unwrap_or(u32::MAX)
 }
 
@@ -118,59 +120,4 @@ pub fn session(known: &state::Session, access: NodeReader<'_>, filter: &PathFilt
         path_count: count(names.count()),
         barrier_path_count: count(barriers.count()),
     }
-}
-
-/// Returns the visible barriers whose paths begin with `prefix`, from a given path on.
-pub fn barriers<'a>(
-    state: &'a State,
-    filter: &'a PathFilter,
-    prefix: &'a str,
-    from: &'a str,
-) -> impl Iterator<Item = v1::Barrier> + 'a {
-    let all = state.barriers_from(from.max(prefix)).take_while(move |(path, _)| path.as_str().starts_with(prefix));
-    all.filter(|(path, _)| filter.is_visible(path.as_str())).map(|(path, known)| barrier(state, path, known))
-}
-
-pub fn barrier(state: &State, path: &Path, known: &state::Barrier) -> v1::Barrier {
-    let missing = state.missing(known);
-    let past = known.past.iter().map(|past| v1::PastGeneration {
-        generation: past.generation,
-        released: past.released,
-        broken: past.aborted.as_ref().map(abort_text).unwrap_or_default(),
-    });
-    v1::Barrier {
-        path: path.to_string(),
-        plan: Some(plan_message(&known.plan)),
-        generation: known.generation,
-        inside: known.phase == state::Phase::Inside,
-        open: known.phase == state::Phase::Open,
-        arrived_session_ids: first_texts(known.arrived.keys()),
-        leaving_session_ids: first_texts(&known.leaving),
-        arrived_count: count(known.arrived.len()),
-        leaving_count: count(known.leaving.len()),
-        missing: count(missing.count),
-        missing_nodes: missing.nodes.iter().map(ToString::to_string).collect(),
-        missing_session_ids: first_texts(&missing.sessions),
-        past: past.collect(),
-    }
-}
-
-fn plan_message(plan: &Plan) -> BarrierPlan {
-    let parties = match &plan.parties {
-        Parties::Count(count) => barrier_plan::Parties::Count(*count),
-        Parties::Members { labels } => {
-            barrier_plan::Parties::Members(MemberParties { labels: labels.iter().cloned().collect() })
-        }
-        Parties::Group { name, least } => {
-            barrier_plan::Parties::Group(GroupParties { name: name.to_string(), least: *least })
-        }
-    };
-    let departure = match plan.departure {
-        Departure::Abort => DeparturePolicy::Abort,
-        Departure::Wait => DeparturePolicy::Wait,
-        Departure::Shrink => DeparturePolicy::Shrink,
-    };
-    let deadline = plan.deadline.and_then(duration);
-    let (is_double, stays_open) = (plan.double, plan.stays_open);
-    BarrierPlan { parties: Some(parties), is_double, departure: departure.into(), deadline, stays_open }
 }

@@ -1,8 +1,10 @@
 //! Text encoding of cursors: opaque to clients, and the same on every agent of a cluster.
 //!
 //! ```text
-//!   base64url( version | hash of the cluster's name, 8 bytes | flags | uid, 16 bytes | number of views, 2 bytes | views )
+//!   base64url( version | hash of the cluster's name, 8 bytes | flags | uid, 16 bytes | count, 2 bytes | views | members )
 //!   view = incarnation, 8 bytes | length of the controller's name | its name
+//!   members = the reader's view | count, 2 bytes | names, in order
+//!   name = length of the start that it shares with the previous name | length of the shared end | length of the rest | the rest
 //! ```
 //!
 //! A cursor may also have a position in the log of sessions, names and barriers. This position follows after a dot.
@@ -10,9 +12,11 @@
 //! The uid exists once the cluster was formed. A cluster that was formed again by force has another uid, and earlier
 //! cursors are not positions in its history.
 
+use std::{iter, sync::Arc};
+
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use quorate_agent_runtime::driver::ViewCursor;
-use quorate_core::types::{ClusterUid, Epoch, Incarnation, NodeName, Revision, ViewId};
+use quorate_core::types::{ClusterUid, Epoch, Features, Incarnation, KnownMembers, NodeName, Revision, ViewId};
 use tokio::sync::watch;
 
 use super::error::ApiError;
@@ -25,6 +29,7 @@ const SEPARATOR: char = '.';
 const HAS_BASE: u8 = 1;
 const STABLE: u8 = 2;
 const HAS_UID: u8 = 4;
+const HAS_MEMBERS: u8 = 8;
 /// Maximum length of a cursor's text. Exceeds 4,096 views with the longest names.
 const MAX_CURSOR_BYTES: usize = 512 * 1024;
 const UNREADABLE: ApiError = ApiError::BadCursor("cannot be read");
@@ -48,13 +53,14 @@ pub const ALL_CHANGES: u32 = u32::MAX;
 pub struct CursorCodec {
     cluster: [u8; 8],
     uid: watch::Receiver<Option<ClusterUid>>,
+    features: watch::Receiver<Features>,
 }
 
 impl CursorCodec {
-    /// Creates the codec for the cluster with this name and uid.
+    /// Creates the codec for the cluster with this name, uid and features.
     #[must_use]
-    pub fn of(cluster: &str, uid: watch::Receiver<Option<ClusterUid>>) -> Self {
-        Self { cluster: fnv(cluster.as_bytes()).to_be_bytes(), uid }
+    pub fn of(cluster: &str, uid: watch::Receiver<Option<ClusterUid>>, features: watch::Receiver<Features>) -> Self {
+        Self { cluster: fnv(cluster.as_bytes()).to_be_bytes(), uid, features }
     }
 
     /// Encodes a position in the history of views.
@@ -64,12 +70,21 @@ impl CursorCodec {
         let mut bytes = vec![VIEW_CURSOR_TAG];
         bytes.extend(self.cluster);
         let uid = *self.uid.borrow();
-        let flags = [(cursor.base.is_some(), HAS_BASE), (cursor.stable, STABLE), (uid.is_some(), HAS_UID)];
+        let members = cursor.members.as_ref().filter(|_| self.features.borrow().contains(Features::MEMBER_CURSORS));
+        let flags = [
+            (cursor.base.is_some(), HAS_BASE),
+            (cursor.stable, STABLE),
+            (uid.is_some(), HAS_UID),
+            (members.is_some(), HAS_MEMBERS),
+        ];
         bytes.push(flags.into_iter().map(|(is_set, flag)| if is_set { flag } else { 0 }).sum());
         bytes.extend(uid.iter().flat_map(|uid| uid.0));
         bytes.extend(u16::try_from(views.len()).unwrap_or(u16::MAX).to_be_bytes());
         for view in views {
             write_view_id(view, &mut bytes);
+        }
+        if let Some(members) = members {
+            write_members(members, &mut bytes);
         }
         URL_SAFE_NO_PAD.encode(bytes)
     }
@@ -99,7 +114,7 @@ impl CursorCodec {
         let (uid, cursor) = read_view_cursor(&bytes).ok_or(UNREADABLE)?;
         let local_uid = *self.uid.borrow();
         let is_foreign = uid.is_some_and(|uid| local_uid.is_some_and(|local_uid| local_uid != uid));
-        Ok(Some(if is_foreign { ViewCursor::foreign() } else { cursor }))
+        Ok(Some(if is_foreign { ViewCursor::unknown(cursor.members) } else { cursor }))
     }
 
     /// Encodes a position in the history of views and, optionally, a point in the log of sessions, names and barriers.
@@ -166,10 +181,41 @@ fn read_view_cursor(mut bytes: &[u8]) -> Option<(Option<ClusterUid>, ViewCursor)
             cursor.others.insert(view);
         }
     }
-    let is_complete = bytes.is_empty() && flags & !(HAS_BASE | STABLE | HAS_UID) == 0;
+    if flags & HAS_MEMBERS != 0 {
+        cursor.members = Some(Arc::new(read_members(&mut bytes)?));
+    }
+    let is_complete = bytes.is_empty() && flags & !(HAS_BASE | STABLE | HAS_UID | HAS_MEMBERS) == 0;
     let has_valid_base =
         cursor.base.is_some() == (flags & HAS_BASE != 0) && (cursor.base.is_some() || count == 0 && !cursor.stable);
     (is_complete && has_valid_base).then_some((uid, cursor))
+}
+
+/// Appends the members of a reader. Each message of a stream has them, and most names differ only in a number.
+fn write_members(members: &KnownMembers, out: &mut Vec<u8>) {
+    write_view_id(&members.view, out);
+    // A view has at most 10,000 members, and a name at most 63 bytes.
+    out.extend((members.names.len() as u16).to_be_bytes());
+    let mut previous: &[u8] = &[];
+    for name in members.names.iter().map(|name| name.as_str().as_bytes()) {
+        let start = iter::zip(name, previous).take_while(|(a, b)| a == b).count();
+        let end = iter::zip(name[start..].iter().rev(), previous.iter().rev()).take_while(|(a, b)| a == b).count();
+        let rest = &name[start..name.len() - end];
+        out.extend([start, end, rest.len()].map(|length| length as u8));
+        out.extend(rest);
+        previous = name;
+    }
+}
+
+/// Takes the members of a reader off the front.
+fn read_members(bytes: &mut &[u8]) -> Option<KnownMembers> {
+    let (view, count, mut previous) = (read_view_id(bytes)?, u16::from_be_bytes(take(bytes)?), Vec::new());
+    let read_name = |_| {
+        let [start, end, length] = take(bytes)?.map(usize::from);
+        let rest = bytes.split_off(..length)?;
+        previous = [previous.get(..start)?, rest, &previous[previous.len().checked_sub(end)?..]].concat();
+        NodeName::new(std::str::from_utf8(&previous).ok()?).ok()
+    };
+    Some(KnownMembers { view, names: (0..count).map(read_name).collect::<Option<_>>()? })
 }
 
 /// Appends the identity of a view.
@@ -207,14 +253,21 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use proptest::prelude::*;
-    use quorate_agent_runtime::driver::{ViewCursor, fake::view_id};
-    use quorate_core::types::ClusterUid;
+    use quorate_agent_runtime::driver::{
+        ViewCursor,
+        fake::{name, view_id},
+    };
+    use quorate_core::types::{ClusterUid, Features, KnownMembers};
     use tokio::sync::watch;
 
     use super::{ApiError, CursorCodec};
 
     fn cursors(cluster: &str, uid: Option<u8>) -> CursorCodec {
-        CursorCodec::of(cluster, watch::channel(uid.map(|uid| ClusterUid([uid; 16]))).1)
+        CursorCodec::of(
+            cluster,
+            watch::channel(uid.map(|uid| ClusterUid([uid; 16]))).1,
+            watch::channel(Features::known()).1,
+        )
     }
 
     #[test]
@@ -230,13 +283,27 @@ mod tests {
             ViewCursor::default(),
             ViewCursor { base: base.clone(), ..ViewCursor::default() },
             ViewCursor { base: base.clone(), stable: true, ..ViewCursor::default() },
-            ViewCursor { base, others: (1..300).map(view_id).collect(), stable: false },
+            ViewCursor { base, others: (1..300).map(view_id).collect(), stable: false, members: None },
         ] {
             let text = cursors.write(&cursor);
             assert!(text.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'-' || c == b'_'), "{text}");
             assert_eq!(cursors.read(&text), Ok(Some(cursor)));
         }
         assert_eq!(cursors.read(""), Ok(None));
+    }
+
+    fn with_members(names: impl Iterator<Item = String>) -> ViewCursor {
+        let members = KnownMembers { view: view_id(6), names: names.map(|text| name(&text)).collect() };
+        ViewCursor { base: Some(view_id(7)), members: Some(members.into()), ..ViewCursor::default() }
+    }
+
+    #[test]
+    fn members_take_few_bytes_and_wait_for_their_feature() {
+        let cursor = with_members((0..250).map(|number| format!("node-{number}.example.org")));
+        let text = cursors("prod", None).write(&cursor);
+        assert!(text.len() < 1500, "{}", text.len());
+        let mixed = CursorCodec::of("prod", watch::channel(None).1, watch::channel(Features::default()).1);
+        assert_eq!(mixed.read(&mixed.write(&cursor)), Ok(Some(ViewCursor { members: None, ..cursor })));
     }
 
     #[test]
@@ -249,7 +316,7 @@ mod tests {
     fn cursor_from_before_forced_cluster_is_outside_history() {
         let cursor = ViewCursor { base: Some(view_id(7)), ..ViewCursor::default() };
         let [unformed, old, new] = [None, Some(1), Some(2)].map(|uid| cursors("prod", uid));
-        assert_eq!(new.read(&old.write(&cursor)), Ok(Some(ViewCursor::foreign())));
+        assert_eq!(new.read(&old.write(&cursor)), Ok(Some(ViewCursor::unknown(None))));
         for (from, to) in [(&unformed, &old), (&old, &unformed), (&new, &new)] {
             assert_eq!(to.read(&from.write(&cursor)), Ok(Some(cursor.clone())));
         }
@@ -265,6 +332,12 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn m1_members_round_trip(names in prop::collection::vec("[ab]{1,6}", 0..9)) {
+            let (cursors, cursor) = (cursors("prod", Some(3)), with_members(names.into_iter()));
+            prop_assert_eq!(cursors.read(&cursors.write(&cursor)), Ok(Some(cursor)));
+        }
+
         #[test]
         fn garbage_never_panics(text in "[A-Za-z0-9_-]{0,80}|\\PC{0,40}") {
             let _ = cursors("prod", None).read(&text);

@@ -15,8 +15,9 @@ use quorate_proto::{ERROR_DOMAIN, v1::ErrorReason};
 use tonic::{Code, Status};
 
 use super::{
+    barriers::{break_metadata, break_text},
     certainty,
-    reasons::{abort_text, field_and_range, limit_name},
+    reasons::{field_and_range, limit_name},
 };
 
 /// Hint that tells an operator how to allow a host name.
@@ -253,12 +254,19 @@ fn denial_text(denial: &Denial) -> String {
         Denial::OtherMode { mode } => format!("the name is already in use with mode {}", mode_text(*mode)),
         Denial::Outdated(_) => AccessError::NoRules.to_string(),
         Denial::OtherPlan => "barrier exists with different settings".into(),
-        Denial::NotThere => "barrier is empty, or this session has not joined".into(),
+        Denial::OtherValue => "this session already waits at the barrier with another participant name or value".into(),
+        Denial::Inside => "this session is still inside the barrier: leave it first".into(),
+        Denial::NotThere => "barrier is empty, or this session has no place there: it has not entered, has \
+                             passed already, or a newer session has taken over its participant"
+            .into(),
         Denial::OtherGroup => "the barrier waits for a group, and this session does not belong to it".into(),
-        Denial::Broken { generation, reason: cause } => {
-            format!("barrier generation {generation} was broken: {}", abort_text(cause))
+        Denial::Broken { generation, reason: AbortReason::Late, .. } => {
+            format!("barrier generation {generation} is over: the others went on without this participant")
         }
-        Denial::Forgotten => "the barrier generation ended long ago, and its result is no longer known".into(),
+        Denial::Broken { generation, reason, absent } => {
+            format!("barrier generation {generation} was broken: {}", break_text(reason, absent))
+        }
+        Denial::Forgotten => "the barrier generation is over, and its result is no longer known".into(),
         Denial::OfAgent => {
             "the session belongs to an agent and its services: stop or move these services instead".into()
         }
@@ -302,7 +310,9 @@ fn denial_code(denial: &Denial) -> (Code, ErrorReason) {
         Denial::NotHeld => (Code::FailedPrecondition, ErrorReason::NameNotHeld),
         Denial::Changed { .. } => (Code::Aborted, ErrorReason::NameChanged),
         Denial::OtherKind { .. } | Denial::OtherMode { .. } => (Code::FailedPrecondition, ErrorReason::NameMismatch),
-        Denial::OtherPlan | Denial::OtherGroup => (Code::FailedPrecondition, ErrorReason::BarrierMismatch),
+        Denial::OtherPlan | Denial::OtherGroup | Denial::OtherValue | Denial::Inside => {
+            (Code::FailedPrecondition, ErrorReason::BarrierMismatch)
+        }
         Denial::NotThere => (Code::NotFound, ErrorReason::BarrierNotThere),
         Denial::Broken { .. } | Denial::Forgotten => (Code::Aborted, ErrorReason::BarrierBroken),
         Denial::OfAgent => (Code::FailedPrecondition, ErrorReason::ClusterState),
@@ -322,14 +332,7 @@ fn denial_metadata(denial: &Denial) -> Vec<(&'static str, String)> {
         Denial::Limit { what: resource, limit } => {
             vec![("limit_of", limit_name(*resource).to_owned()), ("limit", limit.to_string())]
         }
-        Denial::Broken { generation, reason: cause } => {
-            let cause = match cause {
-                AbortReason::Requested(_) => "aborted",
-                AbortReason::Overdue => "overdue",
-                AbortReason::Departed(_) | AbortReason::MemberDeparted(_) => "departed",
-            };
-            vec![("generation", generation.to_string()), ("why", cause.to_owned())]
-        }
+        Denial::Broken { generation, reason, absent } => break_metadata(*generation, reason, absent),
         Denial::OfAgent => vec![("state", "agent".to_owned())],
         Denial::Forgotten => vec![("why", "forgotten".to_owned())],
         _ => Vec::new(),

@@ -24,6 +24,12 @@ impl Caller {
         Box::pin(self.catch_up_on_features(needed.without(settled))).await
     }
 
+    /// Whether the cluster used these features at the last [`Self::require_features`].
+    #[must_use]
+    pub fn uses_features(&self, features: Features) -> bool {
+        Features(self.features.load(Ordering::Relaxed)).contains(features)
+    }
+
     /// Checks that the members support these features, and changes nothing.
     ///
     /// # Errors

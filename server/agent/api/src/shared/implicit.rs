@@ -27,6 +27,7 @@ pub struct ImplicitSession {
     expiry: SessionExpiry,
     /// Dropping this sender ends the renewals.
     end_action: watch::Sender<EndAction>,
+    client: Arc<Pinger>,
 }
 
 /// The action on the session when its call ends.
@@ -36,6 +37,8 @@ pub enum EndAction {
     Close,
     /// The session is closed if the client has ended the call. Otherwise it expires.
     CloseIfClientEnded,
+    /// The session is closed, unless the agent is stale. The client may then continue at another agent.
+    CloseUnlessStale,
     /// The session expires.
     Expire,
 }
@@ -95,10 +98,23 @@ impl ImplicitSession {
         let ((end_action, stop), until) =
             (watch::channel(EndAction::Close), SessionExpiry { clock: Arc::clone(&clock), expires_at: end });
         let client = extensions.get::<SocketInfo>().map(|socket| Arc::clone(&socket.pinger)).unwrap_or_default();
-        let renewer =
-            SessionRenewer { caller: caller.clone(), proof: (session, secret), ttl, clock, expiry: extend, client };
+        let renewer = SessionRenewer {
+            caller: caller.clone(),
+            proof: (session, secret),
+            ttl,
+            clock,
+            expiry: extend,
+            client: Arc::clone(&client),
+        };
         tokio::spawn(renewer.run(stop));
-        Ok(Self { proof: (session, secret), expiry: until, end_action })
+        Ok(Self { proof: (session, secret), expiry: until, end_action, client })
+    }
+
+    /// Waits until the client has shown that it is there, and has not ended the call before this moment.
+    pub async fn ping_client(&self) {
+        // The first answer may be older bytes, among them the end of the call.
+        self.client.ping().await;
+        self.client.ping().await;
     }
 
     /// Sets the action on the session when the call ends.
@@ -154,8 +170,13 @@ impl SessionRenewer {
                 },
             }
         }
-        let end_action = *end_action.borrow();
-        if end_action == EndAction::Close || end_action == EndAction::CloseIfClientEnded && !client.is_silent() {
+        let closes = match *end_action.borrow() {
+            EndAction::Close => true,
+            EndAction::CloseIfClientEnded => !client.is_silent(),
+            EndAction::CloseUnlessStale => !caller.header().is_some_and(|header| header.stale),
+            EndAction::Expire => false,
+        };
+        if closes {
             // If no leader can be reached, the session expires.
             let _ = system.coordinate(Some(proof), None, Act::Close).await;
         }

@@ -94,7 +94,7 @@ impl Caller {
     ) -> Result<CoordinationResult, ApiError> {
         // The primary takes refused sessions out of the queues of names by itself.
         let withdrawal =
-            if let Act::Enter { path, .. } = &act { Some(Act::Leave { path: path.clone() }) } else { None };
+            if let Act::Enter(entrance) = &act { Some(Act::Leave { path: entrance.path.clone() }) } else { None };
         let refusal = tokio::select! {
             biased;
             result = self.send_and_retry(request(session, id, act), WaitUntil::Granted) => return result,
@@ -125,7 +125,7 @@ impl Caller {
                     self.recheck_after_dequeue().await?;
                     return Ok((Done::Released, at));
                 }
-                (Err(Denial::Forgotten), _) if !matches!(request.act, Act::Enter { .. } | Act::Leave { .. }) => {
+                (Err(Denial::Forgotten), _) if !matches!(request.act, Act::Enter(_) | Act::Leave { .. }) => {
                     return Err(ApiError::RequestForgotten);
                 }
                 (outcome, at) => return Ok((outcome.map_err(ApiError::Denied)?, at)),

@@ -87,6 +87,8 @@ fn member(member: &Member) -> v1::Member {
         node_id: node_id(member.identity.id),
         boot_id: boot_id(member.identity.boot),
         since_incarnation: member.since.0,
+        labels: member.details.labels.iter().cloned().collect(),
+        api_address: member.details.api_address.clone(),
     }
 }
 
@@ -167,6 +169,8 @@ pub fn node(node: &NodeStatus, me: &NodeName) -> v1::Node {
         since_incarnation: node.since.map_or(0, |since| since.0),
         view_id: node.view.as_ref().map(view_id),
         self_distrust: node.distrust,
+        labels: node.profile.labels.iter().cloned().collect(),
+        api_address: node.profile.api_address.clone(),
     }
 }
 

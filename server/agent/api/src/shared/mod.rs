@@ -1,5 +1,6 @@
 //! Code that the API services share.
 
+pub mod barriers;
 pub mod certainty;
 pub mod change_feed;
 pub mod coalesced;
@@ -22,6 +23,7 @@ pub mod memory;
 pub mod object_watch;
 pub mod page;
 mod probes;
+pub(crate) mod promises;
 pub mod quorum;
 pub mod reasons;
 pub mod recovery_monitor;

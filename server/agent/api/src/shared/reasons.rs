@@ -1,7 +1,7 @@
-//! Texts that say why something was refused, broken or lost.
+//! Texts that say why something was refused or lost.
 
 use quorate_core::{
-    coordination::{AbortReason, EndCause},
+    coordination::EndCause,
     wire::{LimitKind, RangeKind},
 };
 
@@ -20,6 +20,7 @@ pub fn limit_name(kind: LimitKind) -> &'static str {
         LimitKind::Holders => "holders of one name",
         LimitKind::Queue => "places in the queue for one name",
         LimitKind::Participants => "participants of one barrier",
+        LimitKind::BarrierValueBytes => "bytes of the values at one barrier",
         LimitKind::Requests => "requests under way",
     }
 }
@@ -31,19 +32,11 @@ pub fn field_and_range(kind: RangeKind) -> (&'static str, &'static str) {
         RangeKind::Ttl => ("ttl", "must be 1 s to 1 h"),
         RangeKind::Delay => ("delay", "must be 0 to 60 s"),
         RangeKind::Holders => ("limit", "must be 1 or more"),
-        RangeKind::Parties => ("count", "must be 1 or more"),
-        RangeKind::Generation => ("generation", "must be a generation that has already started"),
-    }
-}
-
-/// Describes why a generation of a barrier was broken.
-#[must_use]
-pub fn abort_text(cause: &AbortReason) -> String {
-    match cause {
-        AbortReason::Requested(reason) => format!("aborted: {reason}"),
-        AbortReason::Overdue => "not all participants arrived in time".to_owned(),
-        AbortReason::Departed(session) => format!("session {session} ended"),
-        AbortReason::MemberDeparted(node) => format!("node {node} left the view"),
+        RangeKind::Parties => ("plan.members.labels", "no member of the view has all of these labels"),
+        RangeKind::Generation => (
+            "generation",
+            "must not be above 2^53, nor ahead of the next one while the barrier is open or participants are inside",
+        ),
     }
 }
 

@@ -13,8 +13,13 @@ use std::{
 
 use futures_util::{Stream, StreamExt, future::OptionFuture, stream::poll_fn};
 use quorate_agent_access::Permit;
-use quorate_agent_runtime::driver::{ClusterEvent, StartReason, StreamStart, Subscription, ViewCursor};
-use quorate_core::{status::ViewState, types::NodeName};
+use quorate_agent_runtime::driver::{
+    ClusterEvent, ClusterEventKind, StartReason, StreamStart, Subscription, ViewCursor,
+};
+use quorate_core::{
+    status::ViewState,
+    types::{KnownMembers, NodeName},
+};
 use quorate_proto::v1::SnapshotReason;
 use tokio::{
     sync::broadcast::{self, error::RecvError},
@@ -30,6 +35,8 @@ use super::{
 
 /// Time between two bookmarks while there are no events.
 pub const BOOKMARK_INTERVAL: Duration = Duration::from_secs(2);
+/// Time until the first bookmark of a resumed stream. A cache counts as stale until its new stream has sent something (M4).
+pub const FIRST_BOOKMARK_DELAY: Duration = Duration::from_millis(100);
 
 /// The bookmark timer and the stop signal of a watch stream. Both stay registered from one message to the next, since a
 /// change may wake up thousands of streams.
@@ -47,6 +54,12 @@ impl IdleTimer {
             bookmark: Box::pin(sleep(BOOKMARK_INTERVAL)),
             stopping: Box::pin(context.stopping.clone().cancelled_owned()),
         }
+    }
+
+    /// Creates the waits for a stream that resumes now, and may have nothing to send.
+    #[must_use]
+    pub fn resumed(context: &Context) -> Self {
+        Self { bookmark: Box::pin(sleep(FIRST_BOOKMARK_DELAY)), ..Self::new(context) }
     }
 
     /// Postpones the next bookmark after a message was sent.
@@ -95,6 +108,9 @@ pub struct ClusterFeed {
     live: broadcast::Receiver<Arc<ClusterEvent>>,
     changes: Option<broadcast::Receiver<NodeName>>,
     has_lagged: bool,
+    with_missed_views: bool,
+    /// The members that the reader has.
+    members: Option<Arc<KnownMembers>>,
     idle: IdleTimer,
     _watcher: WatchSlot,
 }
@@ -125,9 +141,17 @@ impl ClusterFeed {
             live,
             changes: with_nodes.then_some(changes),
             has_lagged: false,
+            with_missed_views: false,
+            members: None,
             idle: IdleTimer::new(caller),
             _watcher: watcher,
         })
+    }
+
+    /// Sets whether the reader also gets the views that are only history for it.
+    #[must_use]
+    pub fn with_missed_views(self, with_missed_views: bool) -> Self {
+        Self { with_missed_views, ..self }
     }
 
     /// Postpones the next bookmark after a message was sent.
@@ -140,6 +164,23 @@ impl ClusterFeed {
     /// # Errors
     /// [`ApiError::Stopping`] ends the stream.
     pub async fn next(&mut self) -> Result<ClusterFeedItem, ApiError> {
+        loop {
+            let item = self.next_of_any_kind().await?;
+            match &item {
+                ClusterFeedItem::Event(event)
+                    if !self.with_missed_views && matches!(event.kind, ClusterEventKind::View { missed: true, .. }) =>
+                {
+                    continue;
+                }
+                ClusterFeedItem::Event(event) => self.members.clone_from(&event.cursor.members),
+                ClusterFeedItem::Snapshot(start, _) => self.members.clone_from(&start.cursor.members),
+                _ => {}
+            }
+            return Ok(item);
+        }
+    }
+
+    async fn next_of_any_kind(&mut self) -> Result<ClusterFeedItem, ApiError> {
         loop {
             if self.has_lagged {
                 self.restart().await?;
@@ -169,9 +210,10 @@ impl ClusterFeed {
     }
 
     async fn restart(&mut self) -> Result<(), ApiError> {
-        let subscription = self.context.handle.subscribe(None).await?;
+        let cursor = self.members.clone().map(|members| ViewCursor::unknown(Some(members))).unwrap_or_default();
+        let subscription = self.context.handle.subscribe(Some(cursor)).await?;
         self.start = Some((subscription.start, SnapshotReason::Lagged));
-        self.live = subscription.live;
+        (self.backlog, self.live) = (subscription.backlog.into(), subscription.live);
         if let Some(changes) = &mut self.changes {
             *changes = subscription.changes;
         }

@@ -17,7 +17,7 @@ use crate::shared::{
     cursor::{ALL_CHANGES, LogPosition},
     error::ApiError,
     relay::ValueChangeReader,
-    watch::{BOOKMARK_INTERVAL, Watch},
+    watch::{BOOKMARK_INTERVAL, FIRST_BOOKMARK_DELAY, Watch},
 };
 
 /// One stream of `WatchValues`.
@@ -73,9 +73,12 @@ impl ValueWatch {
             caller.require_features(Features::VALUE_HISTORY).await?;
         }
         let (feed, changes) = (Feed::new(prefix.clone(), path, at), ValueChangeReader::for_prefix(&prefix));
-        // A revision does not name its cluster, so the reader gets a cursor at once.
-        let bookmark_at =
-            if cursor.is_empty() && at.is_some() { Instant::now() } else { Instant::now() + BOOKMARK_INTERVAL };
+        let bookmark_at = match at {
+            None => Instant::now() + BOOKMARK_INTERVAL,
+            // A revision does not name its cluster, so the reader gets a cursor at once.
+            Some(_) if cursor.is_empty() => Instant::now(),
+            Some(_) => Instant::now() + FIRST_BOOKMARK_DELAY,
+        };
         let (_watcher, caller) = (caller.watch_slot()?, caller.clone());
         Ok(Self {
             caller,

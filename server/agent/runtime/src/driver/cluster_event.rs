@@ -29,9 +29,9 @@ pub struct ClusterEvent {
 pub enum ClusterEventKind {
     /// This node installed a view, or learned of one.
     View {
-        /// The view.
+        /// The view. Unless it is missed, a stream has it with the causes for its reader (M1).
         view: Arc<ViewRecord>,
-        /// Whether this node only learned of the view, and did not install it.
+        /// Whether the view is only history: this node did not install it, or the reader was cut off from it.
         missed: bool,
     },
     /// This node left its view.

@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
 };
 
-use quorate_core::types::{History, Incarnation, NodeName, ViewId, ViewRecord, WallTime};
+use quorate_core::types::{CauseKind, History, Incarnation, KnownMembers, NodeName, ViewId, ViewRecord, WallTime};
 
 /// A position in the history of views: the reader has seen these views and all their ancestors.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -20,15 +20,31 @@ pub struct ViewCursor {
     pub others: BTreeSet<ViewId>,
     /// Whether `base` was seen to be stable.
     pub stable: bool,
+    /// The members that the reader has (M1). If unset, those of `base`.
+    pub members: Option<Arc<KnownMembers>>,
 }
 
 impl ViewCursor {
-    /// Returns a position in the history of another cluster. The views after it cannot be determined.
+    /// Returns a position that no history has, for a reader with these members.
     #[must_use]
-    pub fn foreign() -> Self {
+    pub fn unknown(members: Option<Arc<KnownMembers>>) -> Self {
         let controller = NodeName::new("elsewhere").expect("a name");
         let unknown_view = ViewId { incarnation: Incarnation(u64::MAX), controller };
-        Self { base: Some(unknown_view), ..Self::default() }
+        Self { base: Some(unknown_view), members, ..Self::default() }
+    }
+
+    /// Records that the reader has the members of a view. Returns the view with the causes that lead the reader there.
+    pub fn enter(&mut self, view: &Arc<ViewRecord>, history: &History) -> Arc<ViewRecord> {
+        let known = self.members.replace(Arc::new(KnownMembers::of(view)));
+        let mut causes = history.causes_since(known.as_deref(), view);
+        if causes.is_empty() {
+            causes.extend(view.causes.iter().filter(|cause| cause.kind == CauseKind::Interrupted).cloned());
+        }
+        if causes == view.causes {
+            Arc::clone(view)
+        } else {
+            Arc::new(ViewRecord { causes, ..ViewRecord::clone(view) })
+        }
     }
 
     /// Records that the reader has seen a view, after its parents.
@@ -185,7 +201,8 @@ mod tests {
 
     #[test]
     fn a_view_installed_beside_the_last_one_becomes_the_base() {
-        let mut cursor = ViewCursor { base: Some(id(3, "a")), others: [id(2, "d")].into(), stable: true };
+        let mut cursor =
+            ViewCursor { base: Some(id(3, "a")), others: [id(2, "d")].into(), stable: true, members: None };
         cursor.advance(&view(id(6, "x"), &[]), true);
         assert_eq!(cursor.base, Some(id(6, "x")));
         assert!(!cursor.stable && cursor.others.len() == 2);

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use quorate_core::{
     Publication,
     status::{ViewState, ViewStatus},
-    types::{History, NodeName, ViewId, ViewRecord, WallTime},
+    types::{History, KnownMembers, NodeName, ViewId, ViewRecord, WallTime},
 };
 use tokio::sync::broadcast;
 
@@ -22,10 +22,21 @@ use super::{
 #[derive(Debug)]
 pub(super) struct RawSubscription {
     start: StreamStart,
-    missing: Vec<(Arc<ViewRecord>, Observation)>,
-    state_event: Option<ClusterEvent>,
+    replay: Option<Replay>,
     live: broadcast::Receiver<Arc<ClusterEvent>>,
     changes: broadcast::Receiver<NodeName>,
+}
+
+/// What a reader with a cursor gets before the live events.
+#[derive(Debug)]
+struct Replay {
+    history: History,
+    /// The views after the cursor.
+    missing: Vec<(Arc<ViewRecord>, Observation)>,
+    /// The view that this node has installed last.
+    head: Option<(Arc<ViewRecord>, Observation)>,
+    /// The event that tells the state of that view.
+    state_event: Option<ClusterEvent>,
 }
 
 /// The retained views, for a listing.
@@ -74,13 +85,14 @@ impl EventLog {
                 let _ = self.changes.send(name);
                 return;
             }
-            Publication::View { view, installed } => {
+            Publication::View { mut view, installed } => {
                 self.observations.record(&view.id, Observation { at: observed_at, installed }, history);
                 self.cursor.advance(&view, installed);
                 if installed {
                     self.head = Some(view.id.clone());
                     self.state_event = None;
                     self.cursor.prune(history);
+                    view = self.cursor.enter(&view, history);
                 }
                 ClusterEventKind::View { view, missed: !installed }
             }
@@ -110,20 +122,34 @@ impl EventLog {
         status: ViewStatus,
         history: &History,
     ) -> RawSubscription {
-        let (start, missing, state_event) = match cursor.map(|position| (position.missing(history), position)) {
-            Some((Some(missing), position)) => {
-                let state_event = self.state_event_after(&position, !missing.is_empty(), status.state);
-                (self.resumed_start(position, status.state, history), missing, state_event)
-            }
-            Some((None, _)) => (self.current_start(StartReason::Dropped, status), Vec::new(), None),
-            None => (self.current_start(StartReason::Start, status), Vec::new(), None),
+        let (live, changes) = (self.live.subscribe(), self.changes.subscribe());
+        let Some(mut cursor) = cursor else {
+            return RawSubscription {
+                start: self.current_start(StartReason::Start, status),
+                replay: None,
+                live,
+                changes,
+            };
         };
+        let base = cursor.base.as_ref().and_then(|base| history.get(base));
+        cursor.members = cursor.members.or_else(|| base.map(|base| Arc::new(KnownMembers::of(base))));
+        let (head, state_event) =
+            (status.view.clone().map(|view| self.with_observation(view)), self.state_event(status.state));
+        let missing = cursor.missing(history);
+        let start = if missing.is_some() {
+            self.resumed_start(cursor, status.state, history)
+        } else {
+            let mut start = self.current_start(StartReason::Dropped, status);
+            // A reader whose cursor names a view, but not its members, has only the snapshot.
+            start.cursor.members = cursor.members.or(start.cursor.members.filter(|_| cursor.base.is_some()));
+            start
+        };
+        let missing = missing.into_iter().flatten().map(|view| self.with_observation(view)).collect();
         RawSubscription {
             start,
-            missing: missing.into_iter().map(|view| self.with_observation(view)).collect(),
-            state_event,
-            live: self.live.subscribe(),
-            changes: self.changes.subscribe(),
+            replay: Some(Replay { history: history.clone(), missing, head, state_event }),
+            live,
+            changes,
         }
     }
 
@@ -133,7 +159,8 @@ impl EventLog {
     }
 
     fn resumed_start(&self, cursor: ViewCursor, state: ViewState, history: &History) -> StreamStart {
-        let view = cursor.base.as_ref().and_then(|base| history.get(base)).cloned();
+        let mut ids = cursor.members.iter().map(|members| &members.view).chain(&cursor.base);
+        let view = ids.find_map(|id| history.get(id)).cloned();
         let state = match (&view, cursor.stable) {
             (Some(_), true) => ViewState::Stable,
             (Some(_), false) => ViewState::Installed,
@@ -144,18 +171,13 @@ impl EventLog {
         StreamStart { reason: StartReason::Resumed, view, state, cursor, head, quorum }
     }
 
-    /// Returns the event that a resumed reader needs besides the missed views: that the node is between views, or that
-    /// the view is stable, unless the reader already knows that.
-    fn state_event_after(&self, cursor: &ViewCursor, missed_any: bool, state: ViewState) -> Option<ClusterEvent> {
-        let event = self.state_event.as_ref()?;
-        let is_needed = match &event.kind {
+    /// Returns the event that tells that the node is between views, or that its view is stable.
+    fn state_event(&self, state: ViewState) -> Option<ClusterEvent> {
+        self.state_event.clone().filter(|event| match event.kind {
             ClusterEventKind::View { .. } | ClusterEventKind::Quorum(_) => false,
             ClusterEventKind::TransitionStarted { .. } => state == ViewState::Transition,
-            ClusterEventKind::Stable { id, .. } => {
-                state == ViewState::Stable && (missed_any || !cursor.stable || cursor.base.as_ref() != Some(id))
-            }
-        };
-        is_needed.then(|| event.clone())
+            ClusterEventKind::Stable { .. } => state == ViewState::Stable,
+        })
     }
 
     /// Returns the retained views, after `cursor` if there is one.
@@ -175,35 +197,64 @@ impl EventLog {
     }
 }
 
-/// Converts past views to events for a reader that starts at `from`.
-fn replay(from: &ViewCursor, views: Vec<(Arc<ViewRecord>, Observation)>, head: Option<&ViewId>) -> Vec<ClusterEvent> {
-    let mut cursor = from.clone();
-    let event = |(view, observation): (Arc<ViewRecord>, Observation)| {
-        cursor.advance(&view, false);
-        let kind = ClusterEventKind::View { view, missed: !observation.installed };
-        ClusterEvent { kind, cursor: cursor.clone(), head: head.cloned(), observed_at: observation.at }
-    };
-    views.into_iter().map(event).collect()
+impl Replay {
+    /// Returns the events that lead a reader from its start to the present.
+    fn into_events(self, start: &StreamStart) -> Vec<ClusterEvent> {
+        let Self { history, missing, head, state_event } = self;
+        let (mut cursor, mut events) = (start.cursor.clone(), Vec::new());
+        let event = |view, missed, cursor: &ViewCursor, observed_at| ClusterEvent {
+            kind: ClusterEventKind::View { view, missed },
+            cursor: cursor.clone(),
+            head: start.head.clone(),
+            observed_at,
+        };
+        for (view, Observation { at, installed }) in missing {
+            // The reader may come from the other side of a partition than this node.
+            let follows = |known: &Arc<KnownMembers>| history.ancestors(&view.id).contains(&known.view);
+            let is_next =
+                installed && (start.head.as_ref() == Some(&view.id) || cursor.members.as_ref().is_none_or(follows));
+            cursor.advance(&view, false);
+            let view = if is_next { cursor.enter(&view, &history) } else { view };
+            events.push(event(view, !is_next, &cursor, at));
+        }
+        // After a gap, the reader has the present view only from a snapshot, which a reader of causes does not apply.
+        if let Some((head, observation)) = head
+            && !history.causes_since(cursor.members.as_deref(), &head).is_empty()
+        {
+            let view = cursor.enter(&head, &history);
+            events.push(event(view, false, &cursor, observation.at));
+        }
+        let is_news = |event: &ClusterEvent| match &event.kind {
+            _ if !events.is_empty() => true,
+            ClusterEventKind::Stable { id, .. } => !cursor.stable || cursor.base.as_ref() != Some(id),
+            _ => start.reason == StartReason::Resumed,
+        };
+        if let Some(state_event) = state_event.filter(is_news) {
+            if let ClusterEventKind::Stable { id, .. } = &state_event.kind {
+                cursor.stabilise(id);
+            }
+            events.push(ClusterEvent { cursor, ..state_event });
+        }
+        events
+    }
 }
 
 impl RawSubscription {
     pub(super) fn finish(self) -> Subscription {
-        let head = self.start.head.as_ref();
-        let mut backlog = replay(&self.start.cursor, self.missing, head);
-        if let Some(state_event) = self.state_event {
-            let mut cursor = backlog.last().map_or_else(|| self.start.cursor.clone(), |last| last.cursor.clone());
-            if let ClusterEventKind::Stable { id, .. } = &state_event.kind {
-                cursor.stabilise(id);
-            }
-            backlog.push(ClusterEvent { cursor, ..state_event });
-        }
+        let backlog = self.replay.map(|replay| replay.into_events(&self.start)).unwrap_or_default();
         Subscription { start: self.start, backlog, live: self.live, changes: self.changes }
     }
 }
 
 impl RawHistory {
     pub(super) fn finish(self) -> ViewHistory {
-        let events = replay(&self.from, self.views, self.head.as_ref());
+        let mut cursor = ViewCursor { members: None, ..self.from };
+        let event = |(view, observation): (Arc<ViewRecord>, Observation)| {
+            cursor.advance(&view, false);
+            let kind = ClusterEventKind::View { view, missed: !observation.installed };
+            ClusterEvent { kind, cursor: cursor.clone(), head: self.head.clone(), observed_at: observation.at }
+        };
+        let events = self.views.into_iter().map(event).collect();
         ViewHistory { events, dropped: self.dropped, head: self.head }
     }
 }

@@ -8,8 +8,8 @@ use quorate_core::{
     Outcome, Publication, Readiness,
     status::{MembershipState, NodeStatus, ViewState, ViewStatus},
     types::{
-        Boot, Cause, CauseKind, Duration, History, Identity, Incarnation, Member, NodeId, NodeName, ViewId, ViewRecord,
-        WallTime,
+        Boot, Cause, CauseKind, Duration, Features, History, Identity, Incarnation, Member, NodeId, NodeName, ViewId,
+        ViewRecord, WallTime,
     },
 };
 use tokio::sync::{mpsc, watch};
@@ -60,7 +60,7 @@ pub fn view_id(incarnation: u64) -> ViewId {
 
 /// Returns a view with these members and parent incarnations.
 pub fn view(incarnation: u64, members: &[&str], parents: &[u64]) -> Arc<ViewRecord> {
-    let member = |text: &&str| Member { identity: identity(text), since: Incarnation(1) };
+    let member = |text: &&str| Member::new(identity(text), Incarnation(1));
     let cause = Cause { kind: CauseKind::Joined, name: name("n2"), sightings: vec![], detail: String::new() };
     Arc::new(ViewRecord {
         id: view_id(incarnation),
@@ -113,6 +113,7 @@ impl FakeDriver {
             quorum: watch::channel(QuorumState::default()).1,
             readiness: readiness.subscribe(),
             cluster: watch::channel(None).1,
+            features: watch::channel(Features::known()).1,
             committed: committed.subscribe(),
             primary_lease: watch::channel(None).1,
             next_request_id: Arc::default(),
@@ -190,6 +191,7 @@ async fn serve(state: Arc<Mutex<State>>, mut requests: mpsc::Receiver<Request>, 
         match request {
             Request::Database { .. }
             | Request::Form
+            | Request::PromiseQuorum { .. }
             | Request::Refound { .. }
             | Request::Coordinate { .. }
             | Request::Register { .. }

@@ -16,7 +16,7 @@ use quorate_core::{
     quorum::{Explanation, NotRefounded, QuorumStatus},
     recovery::{ParticipantCall as RecoveryCall, ParticipantSpec, TicketRights},
     status::{NodeStatus, ViewStatus},
-    types::{ClusterUid, DiskFault, Epoch, NodeName},
+    types::{ClusterUid, DiskFault, Epoch, Features, NodeName},
     wire::{Phase, SiteState},
 };
 use quorate_proto::store::v1::Author;
@@ -80,6 +80,8 @@ pub struct DepartureResult {
 pub(super) enum Request {
     /// Get the status of all nodes, or of the known nodes with these names.
     Nodes { names: Option<Vec<NodeName>>, reply: oneshot::Sender<Vec<NodeStatus>> },
+    /// Get the status of quorum, as a promise to a client.
+    PromiseQuorum { reply: oneshot::Sender<QuorumStatus> },
     /// Get the level of the node's distrust of its own timers.
     Distrust { reply: oneshot::Sender<u32> },
     /// Send a request to a node, or to the leader.
@@ -163,6 +165,7 @@ pub struct Handle {
     pub(super) quorum: watch::Receiver<QuorumState>,
     pub(super) readiness: watch::Receiver<Readiness>,
     pub(super) cluster: watch::Receiver<Option<ClusterUid>>,
+    pub(super) features: watch::Receiver<Features>,
     pub(super) committed: watch::Receiver<CommitPosition>,
     pub(super) primary_lease: watch::Receiver<Option<PrimaryLease>>,
     pub(super) next_request_id: Arc<AtomicU64>,
@@ -353,6 +356,14 @@ impl Handle {
         self.inspect(|node| node.quorum_status(node.now())).await
     }
 
+    /// Returns the status of quorum for a client that relies on its remaining time (M3).
+    ///
+    /// # Errors
+    /// [`HandleError::Stopping`] when the driver has stopped.
+    pub async fn promise_quorum(&self) -> Result<QuorumStatus, HandleError> {
+        self.call(|reply| Request::PromiseQuorum { reply }).await
+    }
+
     /// Predicts the effect on quorum if the `failing` nodes failed and the `leaving` nodes left.
     ///
     /// # Errors
@@ -426,6 +437,12 @@ impl Handle {
     #[must_use]
     pub fn watch_cluster(&self) -> watch::Receiver<Option<ClusterUid>> {
         self.cluster.clone()
+    }
+
+    /// Watches the features that the cluster uses, or that all members support.
+    #[must_use]
+    pub fn watch_features(&self) -> watch::Receiver<Features> {
+        self.features.clone()
     }
 
     /// Returns the id of the cluster that this node has joined.

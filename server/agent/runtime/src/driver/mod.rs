@@ -185,6 +185,7 @@ pub struct Driver<T> {
     quorum: watch::Sender<QuorumState>,
     readiness: watch::Sender<Readiness>,
     cluster: watch::Sender<Option<ClusterUid>>,
+    features: watch::Sender<Features>,
     metrics: Metrics,
     busy_poll: bool,
 }
@@ -199,6 +200,7 @@ impl<T: Connections> Driver<T> {
         let driver = Self {
             view: watch::Sender::new(parts.node.view()),
             cluster: watch::Sender::new(parts.node.cluster()),
+            features: watch::Sender::new(parts.node.features_used()),
             rules_revision: watch::Sender::new(coordination::rules_revision(&parts.node)),
             node: parts.node,
             clock: parts.clock,
@@ -240,6 +242,7 @@ impl<T: Connections> Driver<T> {
             quorum: driver.quorum.subscribe(),
             readiness: driver.readiness.subscribe(),
             cluster: driver.cluster.subscribe(),
+            features: driver.features.subscribe(),
             committed: driver.committed.subscribe(),
             primary_lease: driver.primary_lease.subscribe(),
             next_request_id: Arc::new(AtomicU64::new(1)),
@@ -433,6 +436,9 @@ impl<T: Connections> Driver<T> {
             Effect::Publish(publication) => {
                 logger::write_publication(&publication);
                 self.metrics.record_publication(&publication);
+                if matches!(publication, Publication::View { installed: true, .. } | Publication::Stable { .. }) {
+                    send_if_changed(&self.features, self.node.wanted_features());
+                }
                 if let Publication::Quorum { granted, lack } = &publication {
                     self.quorum.send_replace(QuorumState { granted: granted.clone(), lack: lack.clone() });
                     if let Some(grant) = granted.as_ref().and_then(|_| self.node.quorum_status(self.clock.now()).grant)
@@ -510,6 +516,7 @@ impl<T: Connections> Driver<T> {
             Request::Database { reply, .. } => drop(reply.send(None)),
             Request::Form => self.handle(Event::Command(Command::Form)),
             Request::Refound { reply } => self.start_command(reply, |caller_id| Command::Refound { caller_id }),
+            Request::PromiseQuorum { reply } => drop(reply.send(self.node.promised_status(self.clock.now()))),
             Request::Distrust { reply } => drop(reply.send(self.node.distrust())),
             Request::History { cursor, reply } => drop(reply.send(self.event_log.list(cursor, self.node.history()))),
             Request::Subscribe { cursor, reply } => {

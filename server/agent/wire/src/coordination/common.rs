@@ -34,10 +34,6 @@ pub(super) fn delay_to_pb(path: &Path, since: Revision) -> pb::DelayOver {
     pb::DelayOver { path: path.to_string(), since_revision: since.0 }
 }
 
-pub(super) fn overdue_to_pb(path: &Path, generation: u64) -> pb::Overdue {
-    pb::Overdue { path: path.to_string(), generation }
-}
-
 pub(super) fn session_to_pb(session: SessionId) -> pb::SessionId {
     pb::SessionId { epoch: session.epoch.0, number: session.number }
 }

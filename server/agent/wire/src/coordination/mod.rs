@@ -4,6 +4,7 @@
 //! is `first_pending`, and `HeldRevision` confirms entries. `Recall` asks what a node has of the log, and `Memory` is
 //! the answer. `pair` means that sender and receiver alone are a majority, so entries are committed on receipt.
 
+mod barrier;
 mod common;
 mod record;
 mod request;
@@ -18,7 +19,7 @@ use quorate_core::{
 };
 use quorate_proto::peer::v1::{self as pb, coordination_talk::Talk as Kind, entry::Kind as PbEntryKind};
 
-use self::common::{begin, begin_to_pb, delay_to_pb, overdue_to_pb, path, session, session_to_pb};
+use self::common::{begin, begin_to_pb, delay_to_pb, path, session, session_to_pb};
 pub use self::record::{record, record_to_pb};
 use super::bounds::{WireError, list, name, required};
 
@@ -173,7 +174,9 @@ pub fn entry_to_pb(entry: &Entry) -> pb::Entry {
         }),
         EntryKind::Expire(session) => PbEntryKind::Expire(session_to_pb(*session)),
         EntryKind::ReservationExpired { path, since } => PbEntryKind::DelayOver(delay_to_pb(path, *since)),
-        EntryKind::BarrierTimedOut { path, generation } => PbEntryKind::Overdue(overdue_to_pb(path, *generation)),
+        EntryKind::BarrierTimedOut { path, generation, timer } => {
+            PbEntryKind::Overdue(barrier::timer_to_pb(path, *generation, *timer))
+        }
         EntryKind::Rules(revision) => PbEntryKind::RulesRevision(*revision),
         EntryKind::LostSessionsExpired => PbEntryKind::HoldOffOver(pb::Plain {}),
     };
@@ -193,9 +196,11 @@ pub fn entry(from: pb::Entry) -> Result<Arc<Entry>, WireError> {
             path: path("delay_over.path", &from.path)?,
             since: Revision(from.since_revision),
         },
-        PbEntryKind::Overdue(from) => {
-            EntryKind::BarrierTimedOut { path: path("overdue.path", &from.path)?, generation: from.generation }
-        }
+        PbEntryKind::Overdue(from) => EntryKind::BarrierTimedOut {
+            path: path("overdue.path", &from.path)?,
+            generation: from.generation,
+            timer: barrier::timer(from.timer)?,
+        },
         PbEntryKind::RulesRevision(revision) => EntryKind::Rules(revision),
         PbEntryKind::HoldOffOver(pb::Plain {}) => EntryKind::LostSessionsExpired,
     };

@@ -5,29 +5,28 @@ use std::sync::Arc;
 use quorate_core::{
     coordination::{
         Record,
-        state::{
-            Arrival, Barrier, Clock, CompletedRequest, Holder, PastGeneration, Phase, Reservation, Session, Waiter,
-        },
+        state::{Clock, CompletedRequest, Holder, Reservation, Session, Waiter},
     },
-    types::{Duration, Epoch, Revision, SessionId},
+    types::{Duration, Epoch, Revision},
     wire::Opening,
 };
 use quorate_proto::peer::v1::{self as pb, clock_record::Clock as PbClock, record::Kind};
 
 use super::{
-    common::{begin, begin_to_pb, delay_to_pb, overdue_to_pb, path, session, session_to_pb},
-    request::{kind, kind_to_pb, mode, mode_to_pb, opening, opening_to_pb, plan, plan_to_pb, secret},
-    response::{abort_reason, abort_reason_to_pb, done, done_to_pb},
+    barrier::{barrier, barrier_to_pb, part, part_to_pb, timer, timer_to_pb},
+    common::{begin, begin_to_pb, delay_to_pb, path, session, session_to_pb},
+    request::{kind, kind_to_pb, mode, mode_to_pb, opening, opening_to_pb, secret},
+    response::{done, done_to_pb},
 };
 use crate::{
-    bounds::{WireError, list, name, names, required, text},
+    bounds::{WireError, list, required, text},
     primitives::{nanos, token, token_to_pb},
 };
 
 /// Converts a record of the coordination state to protobuf.
 pub fn record_to_pb(record: &Record) -> pb::Record {
     let kind = match record {
-        Record::Head { origin, epoch, begin, revision, generations, held_off, rules_revision } => {
+        Record::Head { origin, epoch, begin, revision, generations, held_off, rules_revision, has_barrier_results } => {
             Kind::Head(pb::StateHead {
                 origin_epoch: origin.0,
                 epoch: epoch.0,
@@ -36,6 +35,7 @@ pub fn record_to_pb(record: &Record) -> pb::Record {
                 generations: *generations,
                 held_off: *held_off,
                 rules_revision: *rules_revision,
+                has_barrier_results: *has_barrier_results,
             })
         }
         Record::Session(state) => Kind::Session(session_record_to_pb(state)),
@@ -64,10 +64,13 @@ pub fn record_to_pb(record: &Record) -> pb::Record {
             value: waiter.value.to_vec(),
             delay_nanos: nanos(waiter.delay),
         }),
-        Record::Barrier { path, barrier } => Kind::Barrier(barrier_to_pb(path.to_string(), barrier)),
-        Record::Visit { path, session } => {
-            Kind::Visit(pb::VisitRecord { path: path.to_string(), session: Some(session_to_pb(*session)) })
-        }
+        Record::Barrier { path, barrier } => Kind::Barrier(barrier_to_pb(path, barrier)),
+        Record::BarrierPart { path, part } => Kind::BarrierPart(part_to_pb(path, part)),
+        Record::Visit { path, session, participant } => Kind::Visit(pb::VisitRecord {
+            path: path.to_string(),
+            session: Some(session_to_pb(*session)),
+            participant: participant.to_string(),
+        }),
         Record::Clock(clock) => Kind::Clock(clock_to_pb(clock)),
     };
     pb::Record { kind: Some(kind) }
@@ -84,6 +87,7 @@ pub fn record(from: pb::Record) -> Result<Record, WireError> {
             generations: from.generations,
             held_off: from.held_off,
             rules_revision: from.rules_revision,
+            has_barrier_results: from.has_barrier_results,
         },
         Kind::Session(from) => Record::Session(session_record(from)?),
         Kind::Name(from) => {
@@ -119,10 +123,14 @@ pub fn record(from: pb::Record) -> Result<Record, WireError> {
                 delay: Duration::from_nanos(from.delay_nanos),
             },
         },
-        Kind::Barrier(from) => Record::Barrier { path: path("barrier.path", &from.path)?, barrier: barrier(from)? },
+        Kind::Barrier(from) => {
+            Record::Barrier { path: path("barrier.path", &from.path)?, barrier: barrier(from)?.into() }
+        }
+        Kind::BarrierPart(from) => Record::BarrierPart { path: path("part.path", &from.path)?, part: part(from.part)? },
         Kind::Visit(from) => Record::Visit {
             path: path("visit.path", &from.path)?,
             session: session(required("visit.session", from.session)?),
+            participant: text("visit.participant", from.participant)?.into(),
         },
         Kind::Clock(from) => Record::Clock(clock(from)?),
     })
@@ -174,65 +182,13 @@ fn session_record(from: pb::SessionRecord) -> Result<Session, WireError> {
     })
 }
 
-fn barrier_to_pb(path: String, barrier: &Barrier) -> pb::BarrierRecord {
-    let arrival = |(session, arrival): (&SessionId, &Arrival)| pb::Arrival {
-        session: Some(session_to_pb(*session)),
-        node: arrival.node.to_string(),
-        participant: arrival.participant.to_string(),
-    };
-    let past = |past: &PastGeneration| pb::PastGeneration {
-        generation: past.generation,
-        released: past.released,
-        aborted: past.aborted.as_ref().map(abort_reason_to_pb),
-    };
-    pb::BarrierRecord {
-        path,
-        plan: Some(plan_to_pb(&barrier.plan)),
-        generation: barrier.generation,
-        inside: barrier.phase == Phase::Inside,
-        open: barrier.phase == Phase::Open,
-        arrived: barrier.arrived.iter().map(arrival).collect(),
-        leaving: barrier.leaving.iter().map(|session| session_to_pb(*session)).collect(),
-        early: barrier.early.iter().map(arrival).collect(),
-        nodes: barrier.nodes.iter().map(ToString::to_string).collect(),
-        wanted: barrier.wanted,
-        past: barrier.past.iter().map(past).collect(),
-    }
-}
-
-fn barrier(from: pb::BarrierRecord) -> Result<Barrier, WireError> {
-    let arrival = |from: pb::Arrival| {
-        let participant = text("arrival.participant", from.participant)?.into();
-        let arrival = Arrival { node: name("arrival.node", &from.node)?, participant };
-        Ok((session(required("arrival.session", from.session)?), arrival))
-    };
-    let past = |from: pb::PastGeneration| {
-        let aborted = from.aborted.map(abort_reason).transpose()?;
-        Ok(PastGeneration { generation: from.generation, released: from.released, aborted })
-    };
-    Ok(Barrier {
-        plan: plan(required("barrier.plan", from.plan)?)?,
-        generation: from.generation,
-        phase: match (from.inside, from.open) {
-            (true, _) => Phase::Inside,
-            (false, true) => Phase::Open,
-            (false, false) => Phase::Gathering,
-        },
-        arrived: list("barrier.arrived", from.arrived, arrival)?.into_iter().collect(),
-        leaving: list("barrier.leaving", from.leaving, |from| Ok(session(from)))?.into_iter().collect(),
-        early: list("barrier.early", from.early, arrival)?.into_iter().collect(),
-        nodes: names("barrier.nodes", from.nodes)?.into_iter().collect(),
-        wanted: from.wanted,
-        past: list("barrier.past", from.past, past)?.into(),
-        visitors: 0,
-    })
-}
-
 fn clock_to_pb(clock: &Clock) -> pb::ClockRecord {
     let (clock, remaining) = match clock {
         Clock::Session(id, remaining) => (PbClock::Session(session_to_pb(*id)), remaining),
         Clock::Delay(path, since, remaining) => (PbClock::Delay(delay_to_pb(path, *since)), remaining),
-        Clock::Barrier(path, generation, remaining) => (PbClock::Barrier(overdue_to_pb(path, *generation)), remaining),
+        Clock::Barrier(path, generation, timer, remaining) => {
+            (PbClock::Barrier(timer_to_pb(path, *generation, *timer)), remaining)
+        }
         Clock::HoldOff(remaining) => (PbClock::HoldOff(pb::Plain {}), remaining),
     };
     pb::ClockRecord { clock: Some(clock), left_nanos: nanos(*remaining) }
@@ -243,7 +199,9 @@ fn clock(from: pb::ClockRecord) -> Result<Clock, WireError> {
     Ok(match required("clock", from.clock)? {
         PbClock::Session(id) => Clock::Session(session(id), remaining),
         PbClock::Delay(from) => Clock::Delay(path("clock.path", &from.path)?, Revision(from.since_revision), remaining),
-        PbClock::Barrier(from) => Clock::Barrier(path("clock.path", &from.path)?, from.generation, remaining),
+        PbClock::Barrier(from) => {
+            Clock::Barrier(path("clock.path", &from.path)?, from.generation, timer(from.timer)?, remaining)
+        }
         PbClock::HoldOff(pb::Plain {}) => Clock::HoldOff(remaining),
     })
 }

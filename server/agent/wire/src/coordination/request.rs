@@ -4,20 +4,20 @@ use std::sync::Arc;
 
 use quorate_core::{
     types::{Duration, Revision, Secret},
-    wire::{Act, Claim, Departure, Mode, NameKind, Opening, Parties, Permission, Plan, Request},
+    wire::{Act, Claim, Mode, NameKind, Opening, Permission, Request},
 };
-use quorate_proto::peer::v1::{self as pb, client_request::Act as Kind, plan::Parties as PbParties};
+use quorate_proto::peer::v1::{self as pb, client_request::Act as Kind};
 
-use super::common::{self, path, session, session_to_pb};
+use super::{
+    barrier::{entrance, entrance_to_pb},
+    common::{self, path, session, session_to_pb},
+};
 use crate::{
     bounds::{WireError, id, name, required, text},
     primitives::{enum_conversions, identity, identity_to_pb, nanos, token, token_to_pb},
-    quorum::{labels, labels_to_pb},
 };
 
 enum_conversions!(kind_to_pb, kind, NameKind, pb::NameKind, "name.kind", { Binding, Lock, Election });
-
-enum_conversions!(departure_to_pb, departure, Departure, pb::Departure, "plan.departure", { Abort, Wait, Shrink });
 
 pub(super) fn request_to_pb(request: &Request) -> pb::ClientRequest {
     let (session, secret) =
@@ -49,13 +49,7 @@ pub(super) fn request_to_pb(request: &Request) -> pb::ClientRequest {
             kind: kind_to_pb(*kind),
         }),
         Act::Proclaim { path, value } => Kind::Proclaim(pb::Proclaim { path: path.to_string(), value: value.to_vec() }),
-        Act::Enter { path, plan, node, participant, generation } => Kind::Enter(pb::Enter {
-            path: path.to_string(),
-            plan: Some(plan_to_pb(plan)),
-            node: node.to_string(),
-            participant: participant.to_string(),
-            generation: generation.unwrap_or_default(),
-        }),
+        Act::Enter(entrance) => Kind::Enter(entrance_to_pb(entrance)),
         Act::Leave { path } => Kind::Leave(pb::Pass { path: path.to_string() }),
         Act::Abort { path, reason } => {
             Kind::Abort(pb::AbortBarrier { path: path.to_string(), reason: reason.to_string() })
@@ -111,13 +105,7 @@ pub(super) fn request(from: pb::ClientRequest) -> Result<Request, WireError> {
             token: from.token.map(token),
         },
         Kind::Proclaim(from) => Act::Proclaim { path: path("proclaim.path", &from.path)?, value: from.value.into() },
-        Kind::Enter(from) => Act::Enter {
-            path: path("enter.path", &from.path)?,
-            plan: plan(required("enter.plan", from.plan)?)?,
-            node: name("enter.node", &from.node)?,
-            participant: text("enter.participant", from.participant)?.into(),
-            generation: (from.generation > 0).then_some(from.generation),
-        },
+        Kind::Enter(from) => Act::Enter(entrance(from)?),
         Kind::Leave(from) => Act::Leave { path: path("leave.path", &from.path)? },
         Kind::Abort(from) => {
             Act::Abort { path: path("abort.path", &from.path)?, reason: text("abort.reason", from.reason)?.into() }
@@ -189,34 +177,4 @@ pub(super) fn mode(from: Option<pb::Mode>) -> Mode {
         Some(pb::Mode { shared: true, .. }) => Mode::Shared,
         _ => Mode::Exclusive,
     }
-}
-
-pub(super) fn plan_to_pb(plan: &Plan) -> pb::Plan {
-    let parties = match &plan.parties {
-        Parties::Count(count) => PbParties::Count(*count),
-        Parties::Members { labels } => PbParties::Members(pb::Selector { labels: labels_to_pb(labels) }),
-        Parties::Group { name, least } => PbParties::Group(pb::Group { name: name.to_string(), least: *least }),
-    };
-    pb::Plan {
-        parties: Some(parties),
-        double: plan.double,
-        departure: departure_to_pb(plan.departure),
-        deadline_nanos: plan.deadline.map_or(0, nanos),
-        stays_open: plan.stays_open,
-    }
-}
-
-pub(super) fn plan(from: pb::Plan) -> Result<Plan, WireError> {
-    let parties = match required("plan.parties", from.parties)? {
-        PbParties::Count(count) => Parties::Count(count),
-        PbParties::Members(from) => Parties::Members { labels: labels(from.labels)? },
-        PbParties::Group(from) => Parties::Group { name: text("group.name", from.name)?.into(), least: from.least },
-    };
-    Ok(Plan {
-        parties,
-        double: from.double,
-        departure: departure(from.departure)?,
-        deadline: (from.deadline_nanos > 0).then(|| Duration::from_nanos(from.deadline_nanos)),
-        stays_open: from.stays_open,
-    })
 }

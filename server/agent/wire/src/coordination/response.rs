@@ -1,18 +1,18 @@
 //! Converts the responses to coordination requests to and from protobuf.
 
 use quorate_core::{
-    coordination::AbortReason,
     types::{Duration, Revision},
-    wire::{Denial, Done, LimitKind, RangeKind},
+    wire::{Absences, Denial, Done, LimitKind, RangeKind},
 };
-use quorate_proto::peer::v1::{self as pb, abortion::Why as PbAbortReason, denial::Why, outcome::Done as Kind};
+use quorate_proto::peer::v1::{self as pb, denial::Why, outcome::Done as Kind};
 
 use super::{
+    barrier::{abort_reason, abort_reason_to_pb, absences, absences_to_pb},
     common::{session, session_to_pb},
     request::{kind, kind_to_pb, mode, mode_to_pb, secret},
 };
 use crate::{
-    bounds::{WireError, name, required, text},
+    bounds::{WireError, required},
     primitives::{enum_conversions, nanos, token, token_to_pb},
 };
 
@@ -22,7 +22,7 @@ enum_conversions!(range_to_pb, range, RangeKind, pb::RangeKind, "denial.out_of_r
 
 enum_conversions!(limit_to_pb, limit, LimitKind, pb::LimitKind, "denial.limit", {
     Sessions, ClientSessions, Names, SessionNames, ValueBytes, StateBytes, Holders, Queue, Participants, Requests,
-    AccountSessions, AccountNames
+    AccountSessions, AccountNames, BarrierValueBytes
 });
 
 /// Defines `denial_to_pb` and `plain`. Lists the denials without data, which have the same name in `PlainDenial`.
@@ -37,8 +37,9 @@ macro_rules! denial_conversions {
                 Denial::OtherKind { kind } => Why::OtherKind(kind_to_pb(*kind)),
                 Denial::OtherMode { mode } => Why::OtherMode(mode_to_pb(*mode)),
                 Denial::OutOfRange(kind) => Why::OutOfRange(range_to_pb(*kind)),
-                Denial::Broken { generation, reason } => {
-                    Why::Broken(pb::Broken { generation: *generation, why: Some(abort_reason_to_pb(reason)) })
+                Denial::Broken { generation, reason, absent } => {
+                    let (why, absent) = (Some(abort_reason_to_pb(reason)), Some(absences_to_pb(absent)));
+                    Why::Broken(pb::Broken { generation: *generation, why, absent })
                 }
                 Denial::Limit { what, limit } => Why::Limit(pb::LimitReached { kind: limit_to_pb(*what), limit: *limit }),
             };
@@ -56,7 +57,7 @@ macro_rules! denial_conversions {
 
 denial_conversions! {
     NoSession, UnknownSession, SessionEnded, SessionLost, WrongSecret, Delayed, NotHeld, OtherPlan, NotThere, OtherGroup,
-    Forgotten, Uncertain, OtherRequest, OfAgent
+    Forgotten, Uncertain, OtherRequest, OfAgent, OtherValue, Inside
 }
 
 pub(super) fn denial(from: pb::Denial) -> Result<Denial, WireError> {
@@ -68,34 +69,18 @@ pub(super) fn denial(from: pb::Denial) -> Result<Denial, WireError> {
         Why::OtherKind(from) => Denial::OtherKind { kind: kind(from)? },
         Why::OtherMode(from) => Denial::OtherMode { mode: mode(Some(from)) },
         Why::OutOfRange(from) => Denial::OutOfRange(range(from)?),
-        Why::Broken(from) => {
-            Denial::Broken { generation: from.generation, reason: abort_reason(required("broken.why", from.why)?)? }
-        }
+        Why::Broken(from) => Denial::Broken {
+            generation: from.generation,
+            reason: abort_reason(required("broken.why", from.why)?)?,
+            absent: absences(from.absent)?,
+        },
         Why::Limit(from) => Denial::Limit { what: limit(from.kind)?, limit: from.limit },
-    })
-}
-
-pub(super) fn abort_reason_to_pb(reason: &AbortReason) -> pb::Abortion {
-    let kind = match reason {
-        AbortReason::Requested(reason) => PbAbortReason::Asked(reason.to_string()),
-        AbortReason::Overdue => PbAbortReason::Overdue(pb::Plain {}),
-        AbortReason::Departed(session) => PbAbortReason::Departed(session_to_pb(*session)),
-        AbortReason::MemberDeparted(node) => PbAbortReason::Member(node.to_string()),
-    };
-    pb::Abortion { why: Some(kind) }
-}
-
-pub(super) fn abort_reason(from: pb::Abortion) -> Result<AbortReason, WireError> {
-    Ok(match required("abortion.why", from.why)? {
-        PbAbortReason::Asked(reason) => AbortReason::Requested(text("abortion.asked", reason)?.into()),
-        PbAbortReason::Overdue(pb::Plain {}) => AbortReason::Overdue,
-        PbAbortReason::Departed(from) => AbortReason::Departed(session(from)),
-        PbAbortReason::Member(node) => AbortReason::MemberDeparted(name("abortion.member", &node)?),
     })
 }
 
 pub(super) fn done_to_pb(done: &Done) -> pb::Outcome {
     let plain = pb::Plain {};
+    let entered_revision = if let Done::Entered { since, .. } = done { since.0 } else { 0 };
     let done = match done {
         Done::Opened { session, secret, ttl } => Kind::Opened(pb::Opened {
             session: Some(session_to_pb(*session)),
@@ -112,14 +97,14 @@ pub(super) fn done_to_pb(done: &Done) -> pb::Outcome {
         Done::Queued { ahead } => Kind::QueuedAhead(*ahead),
         Done::Released => Kind::Released(plain),
         Done::Proclaimed { modified } => Kind::ProclaimedRevision(modified.0),
-        Done::Entered { generation } => Kind::EnteredGeneration(*generation),
-        Done::Passed { generation } => Kind::PassedGeneration(*generation),
+        Done::Entered { generation, .. } | Done::Called { generation } => Kind::EnteredGeneration(*generation),
+        Done::Passed { generation, .. } => Kind::PassedGeneration(*generation),
         Done::Leaving { generation } => Kind::LeavingGeneration(*generation),
-        Done::Left { generation } => Kind::LeftGeneration(*generation),
+        Done::Left { generation, .. } => Kind::LeftGeneration(*generation),
         Done::Aborted { generation } => Kind::AbortedGeneration(*generation),
         Done::Synced => Kind::Synced(plain),
     };
-    pb::Outcome { done: Some(done) }
+    pb::Outcome { done: Some(done), entered_revision }
 }
 
 pub(super) fn done(from: pb::Outcome) -> Result<Done, WireError> {
@@ -140,10 +125,10 @@ pub(super) fn done(from: pb::Outcome) -> Result<Done, WireError> {
         Kind::QueuedAhead(ahead) => Done::Queued { ahead },
         Kind::Released(_) => Done::Released,
         Kind::ProclaimedRevision(modified) => Done::Proclaimed { modified: Revision(modified) },
-        Kind::EnteredGeneration(generation) => Done::Entered { generation },
-        Kind::PassedGeneration(generation) => Done::Passed { generation },
+        Kind::EnteredGeneration(generation) => Done::Entered { generation, since: Revision(from.entered_revision) },
+        Kind::PassedGeneration(generation) => Done::Passed { generation, result: None },
         Kind::LeavingGeneration(generation) => Done::Leaving { generation },
-        Kind::LeftGeneration(generation) => Done::Left { generation },
+        Kind::LeftGeneration(generation) => Done::Left { generation, absent: Absences::default() },
         Kind::AbortedGeneration(generation) => Done::Aborted { generation },
         Kind::Synced(_) => Done::Synced,
     })

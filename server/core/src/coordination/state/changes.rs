@@ -4,7 +4,7 @@ use alloc::sync::Arc;
 
 use crate::{
     types::{Duration, Epoch, NodeName, Path, Revision, SessionId, Token, ViewId},
-    wire::{AbortReason, Mode, NameKind},
+    wire::{Denial, Done, Mode, NameKind, Outcome},
 };
 
 /// A change of the state, with its revision.
@@ -128,13 +128,19 @@ pub enum BarrierStep {
     /// A participant left before the others had arrived.
     Withdrawn(SessionId),
     /// All participants have arrived, and pass.
-    Released,
+    Released(Arc<Outcome>),
     /// A participant has asked to leave.
     Left(SessionId),
     /// All participants have left.
-    Completed,
+    Completed(Arc<Outcome>),
     /// The generation ends without passing.
-    Aborted(AbortReason),
+    Aborted(Arc<Outcome>),
     /// A barrier that had stayed open is closed.
     Closed,
+    /// The agent of this session must confirm that its caller still waits.
+    Called(SessionId),
+    /// This session hears of a generation that it missed.
+    Missed(SessionId, Denial),
+    /// This session waited beyond the count of a barrier that is open now.
+    Admitted(SessionId, Done),
 }

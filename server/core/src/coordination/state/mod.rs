@@ -29,7 +29,8 @@ use alloc::{
     vec::Vec,
 };
 
-pub use barrier::{MissingParties, Passage};
+pub use barrier::MissingParties;
+pub(super) use barriers::call_digest;
 pub use changes::{BarrierStep, Binding, EndCause, SessionInfo, StateChange, StateEvent};
 pub use limits::{MAX_DELAY, TTL_RANGE};
 pub use name::Name;
@@ -37,14 +38,14 @@ pub use name::Name;
 pub use crate::wire::{
     AbortReason,
     snapshot::{
-        Arrival, Barrier, Clock, CompletedRequest, Holder, PastGeneration, Phase, Record, RequestKey, Reservation,
-        Session, Waiter,
+        Arrivals, Barrier, BarrierPart, Clock, CompletedRequest, Holder, LastCall, Memory, PastGeneration, Phase,
+        Record, RequestKey, Reservation, Session, Waiter,
     },
 };
 use crate::{
     settings::Limits,
     types::{Duration, Epoch, Path, Revision, Secret, SessionId, Token},
-    wire::{Act, Begin, Denial, Done, Entry, EntryKind, NameKind, Participant, Permission, Request},
+    wire::{Act, Begin, Denial, Done, Entrance, Entry, EntryKind, NameKind, Participant, Permission, Request},
 };
 
 /// The coordination state.
@@ -73,7 +74,10 @@ pub struct State {
     /// state.
     held_off: bool,
     barriers: BTreeMap<Path, Barrier>,
-    /// The highest generation of any removed barrier. New barriers continue from there.
+    unused_barriers: barriers::UnusedBarriers,
+    /// Whether a request has shown that the cluster uses the feature `barrier-results`.
+    has_barrier_results: bool,
+    /// The highest generation of any removed barrier. Without results, new barriers continue from there.
     max_generation: u64,
     /// The barriers that wait for each group.
     group_barriers: BTreeMap<Arc<str>, BTreeSet<Path>>,
@@ -182,12 +186,13 @@ impl State {
     /// A barrier.
     #[must_use]
     pub fn barrier(&self, path: &str) -> Option<&Barrier> {
-        self.barriers.get(path)
+        self.barriers.get(path).filter(|barrier| !barrier.is_unused())
     }
 
     /// Returns the barriers from this path on, in order.
     pub fn barriers_from<'a>(&'a self, path: &str) -> impl Iterator<Item = (&'a Path, &'a Barrier)> {
-        self.barriers.range::<str, _>((core::ops::Bound::Included(path), core::ops::Bound::Unbounded))
+        let all = self.barriers.range::<str, _>((core::ops::Bound::Included(path), core::ops::Bound::Unbounded));
+        all.filter(|(_, barrier)| !barrier.is_unused())
     }
 
     /// Returns the approximate size of the state, in bytes.
@@ -198,13 +203,13 @@ impl State {
 
     /// Returns the total number of names and barriers.
     fn path_count(&self) -> usize {
-        self.names.len() + self.barriers.len()
+        self.names.len() + self.sizes().2
     }
 
     /// Returns the numbers of sessions, names and barriers.
     #[must_use]
     pub fn sizes(&self) -> (usize, usize, usize) {
-        (self.sessions.len(), self.names.len(), self.barriers.len())
+        (self.sessions.len(), self.names.len(), self.barriers.len() - self.unused_barriers.count)
     }
 
     /// Returns the session, if it exists and the secret is right.
@@ -228,9 +233,9 @@ impl State {
         let barrier = |path| self.barriers.get(path);
         let continues = match &request.act {
             Act::Acquire(claim) => session.names.contains(&claim.path),
-            Act::Enter { generation: Some(_), .. } => true,
-            Act::Enter { path, .. } => {
-                barrier(path).is_some_and(|at| at.arrived.contains_key(&id) || at.early.contains_key(&id))
+            Act::Enter(entrance) if entrance.call.is_some() => return self.digest_of_new_call(id, entrance),
+            Act::Enter(entrance) => {
+                entrance.generation.is_some() || barrier(&entrance.path).is_some_and(|at| at.has_place(id))
             }
             Act::Leave { path } => barrier(path).is_some_and(|at| at.leaving.contains(&id)),
             _ => false,
@@ -271,7 +276,7 @@ impl Step<'_> {
             EntryKind::Request { request, .. } => return self.request(request),
             EntryKind::Expire(session) => self.end_session(*session, EndCause::Expired, false),
             EntryKind::ReservationExpired { path, since } => self.expire_reservation(path, *since),
-            EntryKind::BarrierTimedOut { path, generation } => self.on_barrier_timeout(path, *generation),
+            EntryKind::BarrierTimedOut { path, generation, timer } => self.on_barrier_timer(path, *generation, *timer),
             EntryKind::LostSessionsExpired => self.end_hold_off(),
             EntryKind::Rules(revision) => {
                 self.state.rules_revision = *revision;
@@ -322,17 +327,13 @@ impl Step<'_> {
         }
         let done = self.act(id, &request.act)?;
         if let (Some(key), Some(session)) = (key, self.state.sessions.get_mut(&id)) {
-            self.dropped_request = session.remember(key, &request.act, done.clone());
+            self.dropped_request = session.remember(key, &request.act, done.without_details());
         }
         Ok(done)
     }
 
     /// Answers a repeat of a completed request. A session that still waits receives its current position.
     fn answer_repeat(&self, session: SessionId, act: &Act, done: Done) -> Result<Done, Denial> {
-        let at_barrier = |path: &Path, generation: u64, is_leaving: bool, waiting: Done, done_passing: Done| {
-            let passage = self.state.barriers.get(path).map(|barrier| barrier.passage(generation, is_leaving));
-            passage_outcome(passage.unwrap_or(Passage::Forgotten), generation, waiting, done_passing)
-        };
         match (act, done) {
             (Act::Acquire(claim), Done::Queued { .. }) => {
                 let name = self.state.names.get(&claim.path);
@@ -341,11 +342,8 @@ impl Step<'_> {
                 let queued = || name.and_then(|name| name.ahead(session)).map(|ahead| Done::Queued { ahead });
                 Ok(held.or_else(queued).unwrap_or(Done::Released))
             }
-            (Act::Enter { path, .. }, Done::Entered { generation }) => {
-                at_barrier(path, generation, false, Done::Entered { generation }, Done::Passed { generation })
-            }
-            (Act::Leave { path }, Done::Leaving { generation }) => {
-                at_barrier(path, generation, true, Done::Leaving { generation }, Done::Left { generation })
+            (Act::Enter(Entrance { path, .. }) | Act::Leave { path }, done) => {
+                self.repeat_at_barrier(session, path, act, done)
             }
             (_, done) => Ok(done),
         }
@@ -368,10 +366,7 @@ impl Step<'_> {
             Act::Release { path, kind, token } => self.release(session, path, *kind, *token),
             Act::HolderEnded { path, token } => self.release(session, path, NameKind::Lock, Some(*token)),
             Act::Proclaim { path, value } => self.proclaim(session, path, value),
-            Act::Enter { path, plan, node, participant, generation } => {
-                let arrival = Arrival { node: node.clone(), participant: participant.clone() };
-                self.enter(session, path, plan, &arrival, *generation)
-            }
+            Act::Enter(entrance) => self.enter(session, entrance),
             Act::Leave { path } => self.leave(session, path),
             Act::Abort { path, reason } => self.abort(session, path, reason),
         }
@@ -387,15 +382,6 @@ impl Step<'_> {
 
     fn members(&self) -> Arc<[Participant]> {
         self.state.begin.as_ref().map(|begin| begin.members.clone()).unwrap_or_default()
-    }
-}
-
-fn passage_outcome(passage: Passage, generation: u64, waiting: Done, done_passing: Done) -> Result<Done, Denial> {
-    match passage {
-        Passage::Waiting => Ok(waiting),
-        Passage::Passed => Ok(done_passing),
-        Passage::Aborted(reason) => Err(Denial::Broken { generation, reason }),
-        Passage::Forgotten => Err(Denial::Forgotten),
     }
 }
 

@@ -1,9 +1,9 @@
 //! Converts the coordination state to snapshot records, and restores it from them.
 
-use alloc::{sync::Arc, vec::Vec};
+use alloc::{boxed::Box, collections::BTreeSet, sync::Arc, vec::Vec};
 
-use super::{Barrier, Holder, Name, Record, State};
-use crate::wire::Parties;
+use super::{Barrier, BarrierPart, Holder, Name, Record, State};
+use crate::wire::{Arrival, Outcome};
 
 impl State {
     /// The state as records, without clocks.
@@ -11,8 +11,10 @@ impl State {
     pub fn records(&self) -> Vec<Record> {
         let (origin, epoch, begin, revision) = (self.origin, self.epoch, self.begin.clone(), self.revision);
         let (generations, held_off, rules_revision) = (self.max_generation, self.held_off, self.rules_revision);
-        let mut records =
-            Vec::from([Record::Head { origin, epoch, begin, revision, generations, held_off, rules_revision }]);
+        let has_barrier_results = self.has_barrier_results;
+        let head =
+            Record::Head { origin, epoch, begin, revision, generations, held_off, rules_revision, has_barrier_results };
+        let mut records = Vec::from([head]);
         records.extend(self.sessions.values().cloned().map(|mut session| {
             session.names.clear();
             session.barriers.clear();
@@ -34,12 +36,14 @@ impl State {
             }));
         }
         for (path, barrier) in &self.barriers {
-            let barrier = Barrier { visitors: 0, ..barrier.clone() };
-            records.push(Record::Barrier { path: path.clone(), barrier });
+            records.push(Record::Barrier { path: path.clone(), barrier: Box::new(without_parts(barrier)) });
+            records.extend(parts(barrier).map(|part| Record::BarrierPart { path: path.clone(), part }));
         }
         for session in self.sessions.values() {
-            let visited = session.barriers.iter();
-            records.extend(visited.map(|path| Record::Visit { path: path.clone(), session: session.id }));
+            records.extend(session.barriers.iter().filter_map(|path| {
+                let participant = self.barriers.get(path)?.visitors.name(session.id)?.clone();
+                Some(Record::Visit { path: path.clone(), session: session.id, participant })
+            }));
         }
         records
     }
@@ -47,7 +51,16 @@ impl State {
     /// Adds a record to a state that is being restored. Records that make no sense are ignored.
     pub fn restore(&mut self, record: Record) {
         match record {
-            Record::Head { origin, epoch, begin, revision, generations, held_off, rules_revision } => {
+            Record::Head {
+                origin,
+                epoch,
+                begin,
+                revision,
+                generations,
+                held_off,
+                rules_revision,
+                has_barrier_results,
+            } => {
                 *self = Self {
                     origin,
                     epoch,
@@ -56,6 +69,7 @@ impl State {
                     max_generation: generations,
                     held_off,
                     rules_revision,
+                    has_barrier_results,
                     ..Self::default()
                 };
             }
@@ -78,15 +92,52 @@ impl State {
                     self.names.entry(path).and_modify(|name| name.enqueue(position, waiter));
                 }
             }
-            Record::Barrier { path, barrier } => {
-                let barrier = Barrier { visitors: 0, ..barrier };
-                if let Parties::Group { name, .. } = &barrier.plan.parties {
-                    self.group_barriers.entry(name.clone()).or_default().insert(path.clone());
+            Record::Barrier { path, barrier } => self.adopt_plan(&path, *barrier),
+            Record::BarrierPart { path, part } => _ = self.update_barrier(&path, |barrier, _| add_part(barrier, part)),
+            Record::Visit { path, session, participant } => {
+                if self.sessions.contains_key(&session)
+                    && self.update_barrier(&path, |barrier, _| barrier.visitors.insert(session, participant)).is_some()
+                {
+                    self.claim_barrier(session, &path);
                 }
-                self.add_barrier(path, barrier);
             }
-            Record::Visit { path, session } => self.add_visitor(session, &path),
             Record::Clock(_) => {}
         }
+    }
+}
+
+fn without_parts(barrier: &Barrier) -> Barrier {
+    let mut rest = barrier.clone();
+    rest.waiting = barrier.waiting.iter().map(|arrival| Arrival { value: Arc::default(), ..arrival.clone() }).collect();
+    (rest.visitors, rest.memory.outcomes, rest.memory.untold, rest.memory.dropped) = <_>::default();
+    rest.memory.heard.iter_mut().for_each(BTreeSet::clear);
+    rest
+}
+
+fn parts(barrier: &Barrier) -> impl Iterator<Item = BarrierPart> {
+    let values = barrier.waiting.iter().filter(|arrival| !arrival.value.is_empty()).cloned().map(BarrierPart::Value);
+    let outcomes = barrier.memory.outcomes.iter().flat_map(|outcome| {
+        let head = Outcome::new(outcome.generation, outcome.token, outcome.ending.clone(), outcome.absent.clone());
+        let participants = outcome.participants().iter().cloned().map(BarrierPart::Participant);
+        core::iter::once(BarrierPart::Outcome(head)).chain(participants)
+    });
+    let untold = barrier.memory.untold.iter().map(|(id, generation)| BarrierPart::Untold(*id, *generation));
+    let heard = barrier.memory.heard.iter().flatten().cloned().map(BarrierPart::Heard);
+    let dropped = barrier.memory.dropped.iter().cloned().map(BarrierPart::Dropped);
+    values.chain(outcomes).chain(untold).chain(heard).chain(dropped)
+}
+
+fn add_part(barrier: &mut Barrier, part: BarrierPart) {
+    match part {
+        BarrierPart::Value(arrival) => barrier.waiting.insert(arrival),
+        BarrierPart::Outcome(outcome) => barrier.memory.outcomes.push_back(Arc::new(outcome)),
+        BarrierPart::Participant(participant) => {
+            if let Some(outcome) = barrier.memory.outcomes.back_mut() {
+                Arc::make_mut(outcome).push(participant);
+            }
+        }
+        BarrierPart::Untold(id, generation) => _ = barrier.memory.untold.insert(id, generation),
+        BarrierPart::Heard(name) => barrier.memory.hear(&name),
+        BarrierPart::Dropped(id) => _ = barrier.memory.dropped.insert(id),
     }
 }

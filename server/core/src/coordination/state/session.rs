@@ -79,7 +79,7 @@ pub(super) fn action_key(act: &Act) -> (u8, Option<Path>) {
         Act::Acquire(claim) => (5, Some(claim.path.clone())),
         Act::Release { path, .. } => (6, Some(path.clone())),
         Act::Proclaim { path, .. } => (7, Some(path.clone())),
-        Act::Enter { path, .. } => (8, Some(path.clone())),
+        Act::Enter(entrance) => (8, Some(entrance.path.clone())),
         Act::Leave { path } => (9, Some(path.clone())),
         Act::Abort { path, .. } => (10, Some(path.clone())),
         Act::Sync => (11, None),

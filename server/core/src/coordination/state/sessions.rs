@@ -78,10 +78,7 @@ impl Step<'_> {
         for path in &session.names {
             self.drop_name(&session, path, end, at_once);
         }
-        for path in &session.barriers {
-            self.depart(id, path);
-        }
-        self.on_group_left(&session.group, id);
+        self.depart(&session, end);
         self.emit(StateEvent::Ended { session: id, label: session.label, end });
     }
 }
@@ -117,11 +114,11 @@ impl super::State {
         Some(session)
     }
 
-    /// Removes the session from its group.
-    pub(super) fn leave_group(&mut self, id: SessionId) {
-        let Some(session) = self.sessions.get_mut(&id) else { return };
-        let group = core::mem::take(&mut session.group);
+    /// Removes the session from its group, and returns the group.
+    pub(super) fn leave_group(&mut self, id: SessionId) -> Arc<str> {
+        let group = self.sessions.get_mut(&id).map(|session| core::mem::take(&mut session.group)).unwrap_or_default();
         self.bytes -= group.len();
         remove_from_group(&mut self.groups, &group, &id);
+        group
     }
 }

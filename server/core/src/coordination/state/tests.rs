@@ -5,7 +5,7 @@ mod barriers;
 use alloc::{format, string::ToString, sync::Arc, vec, vec::Vec};
 
 use super::super::timers::Timers;
-use super::{AbortReason, BarrierStep, Clock, EndCause, Passage, Record, State, StateChange, StateEvent};
+use super::{Clock, EndCause, Record, State, StateChange, StateEvent};
 use crate::{
     settings::Limits,
     types::{
@@ -13,8 +13,8 @@ use crate::{
         Token, ViewId, service::UNTIL_FREED,
     },
     wire::{
-        Act, Begin, Claim, Denial, Departure, Done, Entry, EntryKind, LimitKind, Mode, NameKind, Opening, Participant,
-        Parties, Plan, RangeKind, Request,
+        Act, Begin, Claim, Denial, Departure, Done, Entrance, Entry, EntryKind, LimitKind, Mode, NameKind, Opening,
+        Participant, Parties, Plan, RangeKind, Request,
     },
 };
 
@@ -70,6 +70,9 @@ impl Fixture {
         if applied.outcome.is_ok() {
             follower.apply(&entry, None);
             assert_eq!(follower, self.state, "a member comes to the same");
+            let mut restored = State::default();
+            self.state.records().into_iter().for_each(|record| restored.restore(record));
+            assert_eq!(restored, self.state, "a snapshot has everything");
         } else {
             assert_eq!(before, self.state, "what is denied changes nothing");
         }
@@ -107,32 +110,12 @@ impl Fixture {
         self.request(Some(session), None, Act::Release { path: path("lock"), kind: NameKind::Lock, token: None })
     }
 
-    fn enter(&mut self, session: SessionId, plan: &Plan, via: &str) -> Result<Done, Denial> {
-        self.enter_as(session, plan, via, "", None)
-    }
-
-    fn enter_as(
-        &mut self,
-        session: SessionId,
-        plan: &Plan,
-        via: &str,
-        participant: &str,
-        generation: Option<u64>,
-    ) -> Result<Done, Denial> {
-        let (path, plan, node, participant) = (path("barrier"), plan.clone(), node(via), participant.into());
-        self.request(Some(session), None, Act::Enter { path, plan, node, participant, generation })
+    fn enter(&mut self, session: SessionId, entrance: &Entrance) -> Result<Done, Denial> {
+        self.request(Some(session), None, Act::Enter(entrance.clone()))
     }
 
     fn holders(&self) -> Vec<SessionId> {
         self.state.name("lock").map(|name| name.holders.keys().copied().collect()).unwrap_or_default()
-    }
-
-    fn steps(&self) -> Vec<BarrierStep> {
-        let step = |event: &StateEvent| match event {
-            StateEvent::Barrier { step, .. } => Some(step.clone()),
-            _ => None,
-        };
-        self.events.iter().filter_map(step).collect()
     }
 }
 
@@ -144,8 +127,10 @@ fn bind_bytes(text: &str, size: usize, expected: Option<Revision>) -> Act {
     Act::Bind { path: path(text), value: vec![0; size].into(), shared: false, expected }
 }
 
-fn plan(parties: Parties) -> Plan {
-    Plan { parties, double: false, departure: Departure::Abort, deadline: None, stays_open: false }
+fn entrance(parties: Parties) -> Entrance {
+    let plan = Plan { parties, double: false, departure: Departure::Abort, deadline: None, stays_open: false };
+    let (participant, generation, value, call) = <_>::default();
+    Entrance { path: path("barrier"), plan, node: node("n1"), participant, generation, value, call, has_results: true }
 }
 
 fn token(done: Result<Done, Denial>) -> Token {
@@ -431,7 +416,7 @@ fn l1_requests_over_a_limit_are_denied() {
     assert_eq!(fixture.request(Some(c), None, bind("z", 4)), limit(LimitKind::SessionNames, 2));
     fixture.limits = Limits { participants: 3, ..Limits::default() };
     assert_eq!(
-        fixture.enter(c, &plan(Parties::Count(4)), "n1"),
+        fixture.enter(c, &entrance(Parties::Count(4))),
         limit(LimitKind::Participants, 3),
         "they could never come"
     );
@@ -450,8 +435,8 @@ fn state_round_trips_through_records_and_leaks_nothing() {
             Act::Bind { path: path(&format!("name/{n}")), value: vec![1; n].into(), shared: true, expected: None };
         fixture.request(Some(*session), Some("bind"), bind).unwrap();
         if n % 2 == 0 {
-            let group = plan(Parties::Group { name: "g".into(), least: 15 });
-            fixture.enter(*session, &group, "n1").unwrap();
+            let group = entrance(Parties::Group { name: "g".into(), least: 15 });
+            fixture.enter(*session, &group).unwrap();
         }
     }
     let records: Vec<Record> = fixture.state.records();

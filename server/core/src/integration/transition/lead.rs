@@ -10,7 +10,7 @@ use alloc::{
 use super::{ControllerState, Phase, Settling, Stage, history::send_history};
 use crate::{
     integration::{Effect, Integration, causes, effect::Out, map::Topology},
-    types::{Duration, Incarnation, Member, NodeName, Now, ViewId, ViewRecord},
+    types::{Duration, Incarnation, Member, MemberDetails, NodeName, Now, ViewId, ViewRecord},
     wire::{Payload, Proposal, RejectReason},
 };
 
@@ -46,7 +46,11 @@ impl Integration {
         let identity = self.map.get(name)?.clone();
         let number = self.reports.roster().number(name);
         let since = number.and_then(|number| topology.rank(number).since()).unwrap_or(next);
-        Some(Member { identity, since })
+        let details = self.reports.get(name).map(|report| MemberDetails {
+            labels: report.profile.labels.clone(),
+            api_address: report.profile.api_address.clone(),
+        });
+        Some(Member { identity, since, details: Arc::new(details.unwrap_or_default()) })
     }
 
     /// Handles a member's promise, which names the view that the member had.
