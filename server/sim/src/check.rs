@@ -1,15 +1,19 @@
 //! The simulator's invariant checkers. They see the events that agents publish, not their internal state.
 
+pub mod barriers;
 mod coordination;
 mod gap;
+mod members;
 mod outsider;
+mod promises;
 mod recovery;
 mod seats;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use coordination::{ChangeReader, CoordinationChecker, CoordinationCoverage, HeldLock, PARTIES};
+pub use coordination::{ChangeReader, CoordinationChecker, CoordinationCoverage, HeldLock};
 pub use gap::GapChecker;
+use members::MemberReader;
 use outsider::OutsiderChecker;
 pub use recovery::{Launch, RecoveryChecker, RecoveryCoverage};
 pub use seats::SeatChecker;
@@ -43,6 +47,8 @@ struct ViewStream {
     installed: Vec<ViewId>,
     /// The current view of the node: installed and not left.
     current: Option<ViewId>,
+    /// A client that follows this agent from its start.
+    reader: MemberReader,
 }
 
 /// The record of one installation of a view.
@@ -59,6 +65,7 @@ pub struct Install {
 pub struct ViewReader {
     seen: BTreeSet<ViewId>,
     cursor: Option<ViewId>,
+    members: MemberReader,
     /// How often it resumed without a snapshot.
     pub resumed: u64,
 }
@@ -84,12 +91,16 @@ pub struct Checkers {
     pub installed: BTreeSet<ViewId>,
     /// The last quorum status that each host published.
     published_quorum: Vec<Option<(Epoch, ViewId)>>,
+    /// The time until which a client of each host relies on quorum.
+    promises: BTreeMap<usize, Time>,
     /// The view of each epoch. The last key is the highest epoch so far.
     epochs: BTreeMap<Epoch, ViewId>,
     /// The checker of Q4, with the last disturbance of each host.
     pub gaps: GapChecker,
     outsiders: OutsiderChecker,
-    /// The checker state for sessions, names and barriers.
+    /// The checker state for barriers.
+    pub barriers: barriers::BarrierChecker,
+    /// The checker state for sessions and names.
     pub coordination: CoordinationChecker,
     /// The checker state for services and participants.
     pub recovery: RecoveryChecker,
@@ -214,6 +225,10 @@ impl Checkers {
         self.check_transactional(time, host, view);
         self.check_history(time, host, hosts, view);
         self.check_graph(time, &hosts[host], view);
+        let reader = self.streams.get_mut(&me).map(|stream| &mut stream.reader);
+        if let Some(message) = reader.and_then(|reader| reader.follow(&hosts[host], view)) {
+            self.fail(time, "M1", message);
+        }
         self.installs.push(Install { host, size: view.members.len() });
         self.installed.insert(view.id.clone());
         self.sizes.entry(host).or_default().insert(view.members.len());
@@ -352,6 +367,9 @@ impl Checkers {
                 _ => first = Some((host.number, view.clone())),
             }
         }
+        if let Some((host, view)) = first {
+            self.check_promises(time, hosts, host, &view);
+        }
     }
 
     /// After every event: a node that is together with a majority has quorum without a gap (Q4).
@@ -409,5 +427,8 @@ impl Checkers {
             Some(Resume::Dropped) | None => reader.seen = history.iter().map(|known| known.id.clone()).collect(),
         }
         reader.cursor = Some(view.id.clone());
+        if let Some(message) = reader.members.follow(host, &view) {
+            self.fail(time, "M1", message);
+        }
     }
 }

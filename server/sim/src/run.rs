@@ -106,6 +106,7 @@ pub fn random_with_frame_size(
     world.frame_size = frame_size;
     if config.quorum {
         world.enable_voters();
+        world.follows_quorum = seed.is_multiple_of(2) && !config.sites;
         world.start_clients(rng.between(3, 9));
     }
     if config.sites {

@@ -4,6 +4,7 @@ mod access;
 mod clients;
 mod conn;
 mod consensus;
+mod entrances;
 mod features;
 mod fencing;
 mod operators;
@@ -129,6 +130,8 @@ pub struct World {
     pub check: Checkers,
     /// Whether Q1, Q4 and Q5 are checked continuously. Each check inspects all hosts, which is too slow for thousands.
     pub checks_all_hosts: bool,
+    /// Whether a client of each host renews its promise of quorum all the time (M3).
+    pub follows_quorum: bool,
     /// The traffic that each host has sent.
     pub traffic: Vec<Traffic>,
     /// Returns the size of a frame on the wire. Without this function no bytes are counted.
@@ -187,6 +190,7 @@ impl World {
             check: Checkers::new(hosts),
             traffic: vec![Traffic::default(); hosts],
             checks_all_hosts: true,
+            follows_quorum: false,
             frame_size: None,
             trace: None,
             consensus: Consensus::new(seed, hosts),
@@ -324,6 +328,9 @@ impl World {
             self.execute(host, effect);
         }
         self.check.check_limits(self.time, &self.hosts[host]);
+        if self.follows_quorum {
+            self.check.renew_promise(self.time, &mut self.hosts[host]);
+        }
         if self.checks_all_hosts {
             self.check.check_quorum(self.time, &self.hosts);
             self.check.gaps(self.time, &self.hosts, &self.network);

@@ -1,13 +1,10 @@
-//! Checkers of sessions, names and barriers. The changes that agents publish must form one history (S2, E1, B1), and
+//! Checkers of sessions and names. The changes that agents publish must form one history (S2, E1), and
 //! the locks that clients believe they hold must be compatible (S1).
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_core::{
-    coordination::{
-        StateChange, StateEvent, Update,
-        state::{BarrierStep, EndCause},
-    },
+    coordination::{StateChange, StateEvent, Update, state::EndCause},
     quorum::tally::majority,
     types::{Epoch, Instant, NodeId, Now, Path, Revision, SessionId, Token, WallTime},
     wire::Mode,
@@ -30,11 +27,6 @@ pub struct CoordinationChecker {
     /// The start count of each host when a grant began. A state begins before any agent publishes it, and a host that
     /// restarts in between has lost it.
     starts: BTreeMap<Epoch, Vec<u64>>,
-    /// The participants and the outcome of each barrier generation.
-    generations: BTreeMap<(Epoch, Path, u64), Generation>,
-    /// For each state, the revision up to which changes may be unpublished: they preceded a member's first committed
-    /// copy.
-    unpublished: BTreeMap<Epoch, Revision>,
     /// The highest token of each exclusive name, and its session.
     tokens: BTreeMap<Path, (Token, SessionId)>,
     /// The lock that each client believes it holds.
@@ -60,17 +52,6 @@ pub struct CoordinationCoverage {
     pub resumed: u64,
 }
 
-#[derive(Clone, Debug, Default)]
-struct Generation {
-    /// Whether sessions may have arrived or left without a published change.
-    is_uncertain: bool,
-    /// The revision at which it was released or aborted.
-    ended: Revision,
-    arrived: BTreeSet<SessionId>,
-    released: bool,
-    aborted: bool,
-}
-
 /// A client's belief that it holds a lock.
 #[derive(Clone, Debug)]
 pub struct HeldLock {
@@ -91,40 +72,9 @@ pub struct ChangeReader {
 }
 
 impl CoordinationChecker {
-    /// Records that an agent continues from a snapshot: the changes up to there stay unpublished, unless other agents
-    /// have published them. The changes that a seat was about to publish when it moved stay unpublished too, although
-    /// later ones may be published.
-    fn on_snapshot(&mut self, origin: Epoch, revision: Revision, is_seat: bool) {
-        let last = self.log.range(..=(origin, revision)).next_back();
-        if !is_seat && last.is_some_and(|(position, _)| *position == (origin, revision)) {
-            return;
-        }
-        let Some(unpublished) = self.unpublished.get_mut(&origin) else {
-            // The state has just begun, and has no changes yet.
-            self.unpublished.insert(origin, Revision::default());
-            return;
-        };
-        *unpublished = revision.max(*unpublished);
-        let open = self
-            .generations
-            .iter_mut()
-            .filter(|((state, ..), known)| *state == origin && known.ended == Revision::default());
-        open.for_each(|(_, known)| known.is_uncertain = true);
-    }
-
     /// Records that a node has quorum under this epoch.
     pub(super) fn on_grant(&mut self, epoch: Epoch, hosts: &[Host]) {
         self.starts.entry(epoch).or_insert_with(|| hosts.iter().map(|host| host.starts).collect());
-    }
-
-    /// Whether a barrier generation that is reported for the first time can have begun among changes that no agent reported.
-    fn may_have_begun(&self, origin: Epoch, path: &Path, generation: u64) -> bool {
-        let Some(unpublished) = self.unpublished.get(&origin).filter(|unpublished| **unpublished > Revision::default())
-        else {
-            return false;
-        };
-        let before = self.generations.get(&(origin, path.clone(), generation - 1));
-        before.is_none_or(|before| before.ended <= *unpublished)
     }
 }
 
@@ -137,7 +87,7 @@ impl Checkers {
         self.on_origin(time, host, hosts, origin);
         let Some(changes) = changes else {
             self.coordination.positions.insert(host, (origin, revision));
-            return self.coordination.on_snapshot(origin, revision, hosts[host].site.is_some());
+            return;
         };
         if let Some(early) = changes.iter().find(|change| change.revision > revision) {
             return self.fail(time, "E1", format!("n{host} tells of {early:?}, but only {revision:?} is committed"));
@@ -210,9 +160,10 @@ impl Checkers {
             }
             Some(_) => {}
             None => {
-                for change in &changes {
-                    self.on_change(time, origin, change);
-                }
+                let is_expiry =
+                    |change: &&StateChange| matches!(change.event, StateEvent::Ended { end: EndCause::Expired, .. });
+                self.coordination.coverage.changes += changes.len() as u64;
+                self.coordination.coverage.expired += changes.iter().filter(is_expiry).count() as u64;
                 self.coordination.log.insert(position, changes);
             }
         }
@@ -224,48 +175,6 @@ impl Checkers {
             if let Some((missed, _)) = self.coordination.log.range(between).next() {
                 self.fail(time, "E1", format!("n{host} tells of {position:?} after {before:?}, without {missed:?}"));
             }
-        }
-    }
-
-    /// B1: a generation is released once, never after it was aborted, and never before all parties have arrived.
-    fn on_change(&mut self, time: Time, origin: Epoch, change: &StateChange) {
-        self.coordination.coverage.changes += 1;
-        if let StateEvent::Ended { end: EndCause::Expired, .. } = change.event {
-            self.coordination.coverage.expired += 1;
-        }
-        let StateEvent::Barrier { path, generation, step } = &change.event else { return };
-        let is_uncertain = self.coordination.may_have_begun(origin, path, *generation);
-        let fresh = Generation { is_uncertain, ..Generation::default() };
-        let known = self.coordination.generations.entry((origin, path.clone(), *generation)).or_insert(fresh);
-        if matches!(step, BarrierStep::Released | BarrierStep::Aborted(_)) {
-            known.ended = change.revision;
-        }
-        let fault = match step {
-            BarrierStep::Arrived(session) => {
-                known.arrived.insert(*session);
-                known.released.then_some("joined after it was released")
-            }
-            BarrierStep::Withdrawn(session) => {
-                known.arrived.remove(session);
-                None
-            }
-            BarrierStep::Released => {
-                let early = known.arrived.len() < PARTIES as usize;
-                self.coordination.coverage.passed += 1;
-                let is_repeat = std::mem::replace(&mut known.released, true);
-                let wrong = early.then_some("released early").or(is_repeat.then_some("released twice"));
-                wrong.or(known.aborted.then_some("released after it was aborted"))
-            }
-            BarrierStep::Aborted(_) => {
-                let single = !path.as_str().starts_with("double");
-                known.aborted = true;
-                (known.released && single).then_some("aborted after it was released")
-            }
-            BarrierStep::Closed => None,
-            BarrierStep::Left(_) | BarrierStep::Completed => (!known.released).then_some("left before it was released"),
-        };
-        if let Some(fault) = fault.filter(|_| !known.is_uncertain) {
-            self.fail(time, "B1", format!("generation {generation} of {path} is {fault}"));
         }
     }
 
@@ -358,6 +267,3 @@ impl Checkers {
         }
     }
 }
-
-/// Number of parties that each barrier of a run waits for.
-pub const PARTIES: u32 = 3;

@@ -10,18 +10,17 @@ use quorate_core::{
     Command, Event,
     coordination::{EndCause, Reply, WaitUntil},
     types::{Duration, Instant, Path, Secret, SessionId},
-    wire::{Act, Answer, Claim, Denial, Departure, Done, Mode, NameKind, Opening, Parties, Plan, Request},
+    wire::{Act, Answer, Claim, Denial, Done, Entrance, Mode, NameKind, Opening, Request},
 };
 
-use super::{SimEvent, World};
-use crate::{
-    check::{HeldLock, PARTIES},
-    host,
-    rng::Rng,
-};
+use super::{SimEvent, World, entrances};
+use crate::{check::HeldLock, host, rng::Rng};
 
 /// Timeout after which a client repeats a request at another agent.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Time after which the clients turn to another barrier.
+const BARRIER_TURN: Duration = Duration::from_secs(20);
 
 /// All clients of a run.
 #[derive(Clone, Debug)]
@@ -33,6 +32,8 @@ pub struct Clients {
     next_ticket: u64,
     /// Whether the clients begin no new work.
     is_stopping: bool,
+    /// The kind of barrier with which the run begins.
+    first_barrier: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -47,6 +48,10 @@ struct Client {
     /// The time until which it is cut off from all agents.
     away_until: Instant,
     request_count: u64,
+    /// Whether it has just entered the double barrier.
+    is_inside: bool,
+    /// A call without a session whose agent did not answer. It is repeated under a new session.
+    unanswered_call: Option<Entrance>,
 }
 
 #[derive(Clone, Debug)]
@@ -88,7 +93,14 @@ impl Clients {
     #[must_use]
     pub fn new(seed: u64) -> Self {
         let rng = Rng::new(seed ^ 0xc11e_0715);
-        Self { all: Vec::new(), rng, tickets: BTreeMap::new(), next_ticket: 0, is_stopping: false }
+        Self {
+            all: Vec::new(),
+            rng,
+            tickets: BTreeMap::new(),
+            next_ticket: 0,
+            is_stopping: false,
+            first_barrier: seed % 6,
+        }
     }
 
     /// Returns the number of clients with an open request.
@@ -98,7 +110,7 @@ impl Clients {
     }
 }
 
-fn path(text: &str) -> Path {
+pub(super) fn path(text: &str) -> Path {
     Path::new(text).unwrap_or_else(|error| panic!("{error}"))
 }
 
@@ -117,6 +129,8 @@ impl World {
                 hold_until: until,
                 away_until: away,
                 request_count: 0,
+                is_inside: false,
+                unanswered_call: None,
             });
             self.schedule_client(number);
         }
@@ -212,7 +226,13 @@ impl World {
             if let Some(open) = client.request.take() {
                 self.clients.tickets.remove(&open.ticket);
                 self.handle(old, Event::Command(Command::Cancel { caller_id: open.ticket }));
-                self.start_request(number, open.act, open.id, now);
+                match open.act {
+                    Act::Enter(entrance) if entrance.call.is_some() => {
+                        self.lose_session(number);
+                        self.clients.all[number].unanswered_call = Some(entrance);
+                    }
+                    act => self.start_request(number, act, open.id, now),
+                }
             }
         }
     }
@@ -277,7 +297,16 @@ impl World {
         if self.clients.is_stopping {
             return Some(Act::Close);
         }
+        // All clients use one barrier for a while, so that they meet.
+        let barrier = self.clients.first_barrier + self.time.as_nanos() / BARRIER_TURN.as_nanos() as u64;
+        let (session, count) = (own_session.id, client.request_count);
+        if let Some(entrance) = self.clients.all[number].unanswered_call.take() {
+            return Some(Act::Enter(Entrance { node, ..entrance }));
+        }
         let rng = &mut self.clients.rng;
+        if std::mem::take(&mut self.clients.all[number].is_inside) && rng.chance(0.8) {
+            return Some(Act::Leave { path: path("double") });
+        }
         let name = path(&format!("name{}", rng.below(4)));
         Some(match rng.below(100) {
             0..40 => Act::Acquire(self.draw_claim()),
@@ -287,11 +316,11 @@ impl World {
             }
             52..60 => Act::Unbind { path: name, expected: None },
             60..90 => {
-                let (barrier, double) = *rng.pick(&[("single", false), ("double", true), ("patient", false)]);
-                let departure = if barrier == "patient" { Departure::Wait } else { Departure::Abort };
-                let deadline = (barrier == "single").then_some(Duration::from_secs(4));
-                let plan = Plan { parties: Parties::Count(PARTIES), double, departure, deadline, stays_open: false };
-                Act::Enter { path: path(barrier), plan, node, participant: "".into(), generation: None }
+                let mut entrance = entrances::entrance(barrier, number, count, node);
+                let knows_generation = entrance.call.is_none() && rng.chance(0.5);
+                entrance.generation =
+                    self.check.barriers.next_generation(session, &entrance.path).filter(|_| knows_generation);
+                Act::Enter(entrance)
             }
             90..94 => Act::Leave { path: path("double") },
             94..96 => Act::Abort { path: path("single"), reason: "for a reason".into() },
@@ -390,6 +419,20 @@ impl World {
                 if !keeps {
                     self.clients.tickets.remove(&ticket);
                 }
+                if let (Act::Enter(entrance), RequestKind::Operation(_, Some(session))) = (&open.act, kind) {
+                    match self.check.barriers.on_answer(session, entrance, &outcome) {
+                        Ok(is_new) => self.check.coordination.coverage.passed += u64::from(is_new),
+                        Err((invariant, fault)) => {
+                            self.fail(invariant, format!("{fault}: {entrance:?} gets {outcome:?}"))
+                        }
+                    }
+                    if entrance.call.is_some() && !matches!(outcome, Err(Denial::Uncertain | Denial::Outdated(_))) {
+                        // The agent of a call answers the roll call, and closes its session at the end.
+                        let (now, id) = (self.client_time(number), format!("{}+", open.id).into());
+                        let act = if matches!(outcome, Ok(Done::Called { .. })) { open.act } else { Act::Close };
+                        return self.start_request(number, act, id, now);
+                    }
+                }
                 match outcome {
                     Ok(done) => self.on_success(number, sent, &open.act, &done),
                     Err(Denial::Uncertain | Denial::Outdated(_)) => {
@@ -433,6 +476,7 @@ impl World {
                 self.clients.all[number].session = Some(own_session);
             }
             (Act::Close, _) => self.lose_session(number),
+            (Act::Enter(entrance), Done::Passed { .. }) => self.clients.all[number].is_inside = entrance.plan.double,
             (Act::Acquire(claim), Done::Held { token }) => {
                 let keep = self.clients.rng.duration(Duration::from_millis(20), Duration::from_millis(1500));
                 let away = self.clients.rng.duration(Duration::from_secs(1), Duration::from_secs(8));

@@ -1,5 +1,6 @@
-//! Model checks: stateright explores all orders of events among three nodes.
+//! Model checks: stateright explores all orders of events among three nodes, or three callers of a barrier.
 
+mod barrier;
 mod lease;
 mod membership;
 mod shared;

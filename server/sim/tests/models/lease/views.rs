@@ -35,7 +35,7 @@ impl Views {
         let mut members: Vec<Member> = Vec::new();
         for (_, identity) in nodes {
             let since = *self.since.entry(identity.clone()).or_insert(incarnation);
-            members.push(Member { identity: identity.clone(), since });
+            members.push(Member::new(identity.clone(), since));
         }
         members.sort_by_key(|member| (member.since, member.identity.name.clone()));
         let id = ViewId { incarnation, controller: members[0].identity.name.clone() };
