@@ -35,6 +35,5 @@ async fn main() -> Result<(), Error> {
 fn show(view: &View) {
     let id = view.id.clone().unwrap_or_default();
     let members: Vec<&str> = view.members.iter().map(|member| member.node_name.as_str()).collect();
-    let missed = if view.missed { " (without this node)" } else { "" };
-    println!("view {} by {}: {}{missed}", id.incarnation, id.controller, members.join(", "));
+    println!("view {} by {}: {}", id.incarnation, id.controller, members.join(", "));
 }

@@ -28,6 +28,8 @@ use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::Channel;
 use tonic::{Response, Status, Streaming};
 
+use crate::liveness::Prober;
+
 /// Extra time in the timeout that is sent to the agent. The client times out first, so it always knows why a call
 /// ended.
 const TIMEOUT_MARGIN: Duration = Duration::from_millis(200);
@@ -46,6 +48,7 @@ const REQUIRE_QUORUM_HEADER: &str = "quorate-require-quorum";
 pub struct Attempt {
     pub(crate) channel: Channel,
     pub(crate) streams: Arc<StreamPool>,
+    pub(crate) prober: Arc<Prober>,
     /// Generation of the connection to the endpoint, so that a failed connection is replaced only once.
     pub(crate) generation: u64,
     /// Timeout of this attempt; none for a watch.

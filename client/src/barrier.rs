@@ -11,16 +11,37 @@ use crate::session::queue_guard::{Queue, QueueGuard};
 use crate::watch::{self, Watch};
 
 impl Session {
-    /// Arrives at a barrier. The response has the generation that passed the barrier.
+    /// Arrives at a barrier. The response has the generation, and a result with its token and the rank of the caller.
     ///
-    /// Blocks without a limit until all participants have arrived. When the future is dropped, as by a timeout, the session leaves the
-    /// barrier, and the plan of the barrier says what that means for the others. With [`keeping_places`](Self::keeping_places) it
+    /// Blocks without a limit until all participants have arrived. When the future is dropped, as by a timeout, the session gives up
+    /// its place, and the others continue to wait. With [`keeping_places`](Self::keeping_places) it
     /// stays: the same call continues to wait, or returns at once if all participants arrived meanwhile.
     ///
     /// Repeated when needed: a generation is entered once. Reasons: `BAD_REQUEST`, the `SESSION` reasons, `BARRIER_BROKEN`, `BARRIER_MISMATCH`, `LIMIT_REACHED`.
     pub async fn enter_barrier(&self, path: &str, plan: v1::BarrierPlan) -> Result<v1::EnterBarrierResponse, Error> {
         self.enter_barrier_with(v1::EnterBarrierRequest { path: path.to_owned(), plan: Some(plan), ..<_>::default() })
             .await
+    }
+
+    /// Arrives at a barrier with a value of at most 64 KiB. The result has the values of all participants, in the order of their ranks.
+    /// For a name or a generation, set `value` and `with_participants` in [`enter_barrier_with`](Self::enter_barrier_with).
+    ///
+    /// Otherwise like [`enter_barrier`](Self::enter_barrier). Further reasons: `CLUSTER_STATE`, while a member runs 0.4.0.
+    pub async fn meet(
+        &self,
+        path: &str,
+        plan: v1::BarrierPlan,
+        value: impl Into<Vec<u8>>,
+    ) -> Result<v1::EnterBarrierResponse, Error> {
+        let (path, plan, value) = (path.to_owned(), Some(plan), value.into());
+        self.enter_barrier_with(v1::EnterBarrierRequest {
+            path,
+            plan,
+            value,
+            with_participants: true,
+            ..<_>::default()
+        })
+        .await
     }
 
     /// Arrives at a barrier as a `participant` that may be restarted, and takes over the place of its earlier session.
@@ -46,7 +67,7 @@ impl Session {
     /// Leaves a double barrier together with all participants inside. A session that still waits for others to arrive leaves at
     /// once.
     ///
-    /// Blocks without a limit until all participants leave or have ended. Repeated when needed. Reasons:
+    /// Blocks without a limit until all participants leave. Fails if one aborts, or by default if one ends inside. Repeated when needed. Reasons:
     /// `BAD_REQUEST`, the `SESSION` reasons, `BARRIER_BROKEN`, `BARRIER_NOT_THERE`.
     pub async fn leave_barrier(&self, path: &str) -> Result<v1::LeaveBarrierResponse, Error> {
         let (session, path) = (self.token.to_string(), path.to_owned());
@@ -56,8 +77,8 @@ impl Session {
         result
     }
 
-    /// Aborts the current generation of a barrier at which the session waits: no participant passes, and all waiting
-    /// participants get the reason. Closes a barrier that stays open.
+    /// Aborts the current generation of a barrier in which the session takes part: no participant passes, or leaves
+    /// without an error, and all get the reason. Call it when the work inside a double barrier fails. Closes a barrier that stays open.
     ///
     /// `reason` is a text for users: at most 128 bytes. Does not wait for others. Repeated when needed. Reasons: `BAD_REQUEST`,
     /// the `SESSION` reasons, `BARRIER_NOT_THERE`, `NOT_SERVED`, `OUTCOME_UNKNOWN`, `REQUEST_FORGOTTEN`.

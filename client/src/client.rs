@@ -109,7 +109,7 @@ impl Client {
     /// Lack of quorum is not an error. Count [`valid_duration`](v1::Quorum::valid_duration) from before the call.
     /// Blocks for less than a second, and only while quorum passes from one epoch to the next. Repeated when needed.
     pub async fn quorum(&self) -> Result<v1::GetQuorumResponse, Error> {
-        self.unary(v1::GetQuorumRequest {}, |a, r| async move { a.quorum().get_quorum(r).await }).await
+        self.unary(v1::GetQuorumRequest::default(), |a, r| async move { a.quorum().get_quorum(r).await }).await
     }
 
     /// Returns the voters and the policy for choosing them, as far as the answering node knows.

@@ -20,7 +20,7 @@
 //! Programs that use shared resources take part in recovery after a change of the cluster with [`Client::participate`].
 //!
 //! Everything runs on tokio. Dropping a future or a stream cancels its call. One task is spawned for each open [`Session`],
-//! which keeps it alive and ends with it, and one for each [`Cache`].
+//! which keeps it alive and ends with it, one for each [`Cache`] and [`QuorumLease`], and one that probes an agent while calls wait there.
 //! (The HTTP/2 connections are driven by tasks of the transport; they end with the last clone of the client.)
 
 #[cfg(doctest)]
@@ -41,6 +41,7 @@ mod error;
 mod fencing;
 mod held;
 mod key;
+mod liveness;
 mod lock;
 mod lookup;
 mod name;
@@ -49,6 +50,7 @@ mod options;
 mod pages;
 mod participant;
 mod pool;
+mod quorum_lease;
 mod rate_limit;
 mod reason;
 mod recovery;
@@ -77,6 +79,7 @@ pub use options::ClientOptions;
 pub use participant::{Notice, Participant, ParticipantOptions, PhaseError};
 pub use quorate_proto::{ERROR_DOMAIN, v1};
 pub use quorate_tls::{Fault, FileError};
+pub use quorum_lease::QuorumLease;
 pub use rate_limit::retry_at_limit;
 pub use reason::Reason;
 pub use retry::Safety;

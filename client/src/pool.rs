@@ -13,6 +13,7 @@ use crate::address::Address;
 use crate::attempt::{Attempt, StreamPool};
 use crate::error::{Cause, OptionsError, Tried};
 use crate::key::{Key, RELOAD_INTERVAL, needs_tls};
+use crate::liveness::Prober;
 use crate::options::ClientOptions;
 use crate::reason::Reason;
 use crate::rotation::Rotation;
@@ -44,10 +45,13 @@ struct Slot {
     connection: Mutex<Connection>,
 }
 
+/// A connection, with what its calls share.
+type OpenConnection = (Channel, Arc<StreamPool>, Arc<Prober>);
+
 #[derive(Default)]
 struct Connection {
     generation: u64,
-    open: Option<(Channel, Arc<StreamPool>)>,
+    open: Option<OpenConnection>,
     /// The key that the connection's calls use, and the first generation that used this key.
     key: (Option<AsciiMetadataValue>, u64),
 }
@@ -96,10 +100,11 @@ impl Pool {
 
     /// Prepares an attempt at this endpoint. The connection opens when the first request is sent.
     pub(crate) fn attempt(&self, index: usize, limit: Option<Duration>) -> Attempt {
-        let (generation, (channel, streams), key) = self.slots[index].connect(&self.key, RELOAD_INTERVAL);
+        let (generation, (channel, streams, prober), key) = self.slots[index].connect(&self.key, RELOAD_INTERVAL);
         Attempt {
             channel,
             streams,
+            prober,
             generation,
             limit,
             at: self.at.clone(),
@@ -170,7 +175,7 @@ impl Slot {
     }
 
     /// Returns the connection with its generation, and a key of at most this age. A changed key gets a new connection.
-    fn connect(&self, key: &Key, max_age: Duration) -> (u64, (Channel, Arc<StreamPool>), Option<AsciiMetadataValue>) {
+    fn connect(&self, key: &Key, max_age: Duration) -> (u64, OpenConnection, Option<AsciiMetadataValue>) {
         let mut connection = self.lock();
         let key = key.get(max_age);
         if key != connection.key.0 {
@@ -186,7 +191,7 @@ impl Slot {
             None => self.endpoint.connect_lazy(),
         };
         connection.generation += 1;
-        (connection.generation, connection.open.insert((channel, Arc::default())).clone(), key)
+        (connection.generation, connection.open.insert((channel, Arc::default(), Arc::default())).clone(), key)
     }
 
     /// Ignores poisoning: no code under the lock can leave the connection half changed.

@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use quorate_proto::v1;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Response, Status};
 use tracing::Instrument;
@@ -11,6 +10,7 @@ use tracing::Instrument;
 use crate::attempt::Attempt;
 use crate::clock::BootInstant;
 use crate::error::{Cause, Error, Refusal, Tried, TriedList};
+use crate::liveness::{Liveness, MAX_SILENCE};
 use crate::observe;
 use crate::pool::Pool;
 use crate::reason::Reason;
@@ -100,8 +100,6 @@ enum Failure {
 
 /// The metadata of a response from stale data.
 const STALE_HEADER: &str = "quorate-stale";
-/// Interval and timeout of the probes that check an agent while a call waits.
-const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 /// Minimum remaining time for another attempt at an endpoint that has refused the call.
 const MIN_RETRY_TIME: Duration = Duration::from_millis(300);
 
@@ -217,7 +215,7 @@ impl Call<'_> {
     {
         let limit = attempt.limit.unwrap_or(Duration::MAX);
         let generation = attempt.generation;
-        let probe_attempt = Attempt { require_quorum: false, ..attempt.clone() };
+        let probe_attempt = attempt.clone();
         let silence = tokio::select! {
             biased;
             response = timeout(limit, call(attempt)) => match response {
@@ -238,28 +236,28 @@ impl Call<'_> {
             },
             redirect = self.probe(index, &probe_attempt), if self.limits.sends_probes => match redirect {
                 Some(current) => return Err(Failure::Redirect(current)),
-                None => PROBE_INTERVAL + PROBE_INTERVAL,
+                None => MAX_SILENCE,
             },
         };
         self.pool.reset_connection(index, generation);
         Err(Failure::Failed(Cause::Silent(silence)))
     }
 
-    /// Probes an agent periodically with a call that does not block. Returns none if the agent does not answer. Returns
-    /// a current endpoint if the call has fallen back to this agent and the agent is still stale.
+    /// Follows the probes of an agent. Returns none if the agent does not answer. Returns a current endpoint if the call has
+    /// fallen back to this agent and the agent is still stale.
     async fn probe(&self, index: usize, attempt: &Attempt) -> Option<usize> {
+        let mut probes = attempt.follow_probes().await;
+        let may_move = self.requirement == QuorumRequirement::Waived;
         loop {
-            sleep(PROBE_INTERVAL).await;
-            let probe = async { attempt.quorum().get_quorum(attempt.request(v1::GetQuorumRequest {})).await };
-            let response = timeout(PROBE_INTERVAL, probe).await.ok()?;
-            let is_stale =
-                response.is_ok_and(|response| response.into_inner().header.is_some_and(|header| header.stale));
-            if is_stale
-                && self.requirement == QuorumRequirement::Waived
-                && let Some(current) = self.pool.find_current(index, SEARCH_TIMEOUT).await
-            {
+            let is_relevant = |last: &Liveness| *last == Liveness::Silent || may_move && *last == Liveness::Stale;
+            if *probes.wait_for(is_relevant).await.ok()? == Liveness::Silent {
+                return None;
+            }
+            let pause = sleep(SEARCH_TIMEOUT);
+            if let Some(current) = self.pool.find_current(index, SEARCH_TIMEOUT).await {
                 return Some(current);
             }
+            pause.await;
         }
     }
 

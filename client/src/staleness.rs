@@ -74,9 +74,7 @@ impl Pool {
     /// Asks all endpoints but one at the same time. Returns the first that has quorum and current data, and prefers it from now on.
     pub(crate) async fn find_current(&self, except: usize, limit: Duration) -> Option<usize> {
         let probe = |index| async move {
-            let attempt = self.attempt(index, Some(limit));
-            let response = attempt.quorum().get_quorum(attempt.request(v1::GetQuorumRequest {})).await.ok()?;
-            let v1::GetQuorumResponse { header, quorum } = response.into_inner();
+            let v1::GetQuorumResponse { header, quorum } = self.attempt(index, Some(limit)).probe().await?;
             (quorum?.granted && !header?.stale).then_some(index)
         };
         let mut probes: FuturesUnordered<_> = (0..self.len()).filter(|index| *index != except).map(probe).collect();

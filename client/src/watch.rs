@@ -25,7 +25,8 @@ pub(crate) fn membership(
     options.check()?;
     let figures_interval = options.figures_interval.and_then(|interval| interval.try_into().ok());
     let open = move |a: Attempt, cursor: String| async move {
-        let request = v1::WatchMembershipRequest { cursor, figures_interval };
+        let request =
+            v1::WatchMembershipRequest { cursor, figures_interval, with_missed_views: options.with_missed_views };
         a.membership().watch_membership(a.request(request)).await
     };
     let cursor = options.cursor.unwrap_or_default();
@@ -42,6 +43,7 @@ pub(crate) fn events(pool: Pool, options: EventWatchOptions) -> Result<Watch<v1:
             cursor,
             kinds: kinds.clone(),
             path_prefix: path_prefix.clone(),
+            with_missed_views: options.with_missed_views,
             require_quorum: false,
         };
         async move { a.events().watch_events(a.request(request)).await }

@@ -110,7 +110,7 @@ impl App {
             1 => Ok(()),
             count => {
                 let text =
-                    format!("{action} acts on one agent, but {count} endpoints are given: give exactly one --endpoint");
+                    format!("{action} acts on one agent, but there are {count} endpoints: give exactly one --endpoint");
                 Err(Failure::Usage(text))
             }
         }

@@ -33,8 +33,8 @@ use self::admission::NODE_EXAMPLES;
 pub use self::admission::NodeAction;
 pub use self::backup::{BackupArgs, ForceArgs, GapArgs, RestoreArgs};
 pub use self::cluster::{
-    AgentArgs, DEFAULT_MAX_VOTERS, EvictArgs, ExplainArgs, LeaveArgs, LinksArgs, ReadmitArgs, SettingsArgs,
-    SettingsChange, StatusArgs, TopArgs, VotersArgs, VotersChange,
+    AgentArgs, DEFAULT_MAX_VOTERS, EvictArgs, ExplainArgs, LeaveArgs, LinksArgs, MembersArgs, QuorumArgs, ReadmitArgs,
+    SettingsArgs, SettingsChange, StatusArgs, TopArgs, VotersArgs, VotersChange,
 };
 use self::coordination::{
     BARRIER_EXAMPLES, BIND_EXAMPLES, ELECT_EXAMPLES, FREE_EXAMPLES, LOCK_EXAMPLES, NAMES_EXAMPLES, SESSIONS_EXAMPLES,
@@ -49,7 +49,7 @@ pub use self::events::EventKindArg;
 pub use self::events::{EventsArgs, HistoryArgs};
 use self::examples::{
     BACKUP_EXAMPLES, EVENTS_EXAMPLES, EVICT_EXAMPLES, EXIT_CODES, FORCE_EXAMPLES, FORM_EXAMPLES, HISTORY_EXAMPLES,
-    LEAVE_EXAMPLES, QUORUM_EXAMPLES, RESTORE_EXAMPLES, STATUS_EXAMPLES, VOTERS_EXAMPLES,
+    LEAVE_EXAMPLES, MEMBERS_EXAMPLES, QUORUM_EXAMPLES, RESTORE_EXAMPLES, STATUS_EXAMPLES, VOTERS_EXAMPLES,
 };
 use self::fencing::FENCE_EXAMPLES;
 pub use self::fencing::FenceAction;
@@ -180,19 +180,17 @@ pub enum Command {
     /// Show the cluster live: status, nodes, services and the last changes
     #[command(after_help = "Examples:\n  quorate top\n  quorate top --interval 5s")]
     Top(TopArgs),
-    /// List the members of the view in rank order
-    #[command(
-        after_help = "Examples:\n  quorate members\n  quorate members -o json | jq -r '.view.members[].node_name'"
-    )]
-    Members,
+    /// List the members of the view in rank order, or run a command at each change
+    #[command(after_help = MEMBERS_EXAMPLES)]
+    Members(MembersArgs),
     /// List the sites of the cluster of clusters, and what each reports about itself
     #[command(
         after_help = "Examples:\n  quorate sites\n  quorate sites --at eu -o json | jq -r '.sites[].report.api_address'"
     )]
     Sites,
-    /// Show whether the answering node has quorum, so that it may change shared data
+    /// Show whether the answering node has quorum, or run a command only while it has
     #[command(after_help = QUORUM_EXAMPLES)]
-    Quorum,
+    Quorum(QuorumArgs),
     /// List the voters and how they are chosen
     #[command(after_help = VOTERS_EXAMPLES)]
     Voters(VotersArgs),

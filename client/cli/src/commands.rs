@@ -85,7 +85,7 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
         cli.command,
         Command::Status(_)
             | Command::Top(_)
-            | Command::Quorum
+            | Command::Quorum(_)
             | Command::Voters(_)
             | Command::Explain(_)
             | Command::Links(_)
@@ -104,9 +104,9 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
     match cli.command {
         Command::Status(args) => status::run(app, args, &cli.global).await,
         Command::Top(args) => top::run(app, args, &cli.global).await,
-        Command::Members => members::run(app).await,
+        Command::Members(args) => members::run(app, args).await,
         Command::Sites => sites::run(app, cli.global).await,
-        Command::Quorum => quorum::run(app).await,
+        Command::Quorum(args) => quorum::run(app, args).await,
         Command::Voters(args) => voters::run(app, args).await,
         Command::Explain(args) => explain::run(app, args).await,
         Command::Nodes => nodes::run(app).await,

@@ -1,4 +1,4 @@
-//! The time at which the [guard](crate::guard) kills its command: the earliest end of the session.
+//! The time at which the [guard](crate::guard) kills its command: the earliest end of what `quorate` holds.
 //!
 //! `quorate` keeps sending the deadline through a pipe, so the deadline expires when `quorate` is paused. The deadline
 //! is a reading of a clock that both processes share, so a late message never extends it.
@@ -10,34 +10,37 @@ use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use quorate::Session;
 use rustix::fs::{Mode, OFlags, fcntl_setfl, open};
 use rustix::time::{ClockId, clock_gettime};
 use tokio::time::sleep;
 
 /// Longest sleep of the guard: timers do not count a suspension of the machine.
 const MAX_SLEEP: Duration = Duration::from_secs(1);
-/// Four updates for each keepalive.
-const UPDATES_PER_TTL: u32 = 12;
+/// Number of updates within the time that is left, and the shortest pause between two.
+const UPDATES_PER_DEADLINE: u32 = 12;
+const MIN_UPDATE_INTERVAL: Duration = Duration::from_millis(5);
 
 #[cfg(target_os = "linux")]
 const CLOCK: ClockId = ClockId::Boottime;
 #[cfg(not(target_os = "linux"))]
 const CLOCK: ClockId = ClockId::Monotonic;
 
+/// Returns the time for which a command may still run.
+pub type TimeLeft = Box<dyn Fn() -> Duration>;
+
 /// The end of the pipe in `quorate`.
 pub struct Sender {
-    session: Session,
+    left: TimeLeft,
     reader: PipeReader,
     writer: PipeWriter,
     sent_millis: u64,
 }
 
 impl Sender {
-    pub fn new(session: Session) -> io::Result<Self> {
+    pub fn new(left: TimeLeft) -> io::Result<Self> {
         let (reader, writer) = io::pipe()?;
         fcntl_setfl(&writer, OFlags::NONBLOCK)?;
-        let mut sender = Self { session, reader, writer, sent_millis: 0 };
+        let mut sender = Self { left, reader, writer, sent_millis: 0 };
         sender.send()?;
         Ok(sender)
     }
@@ -52,20 +55,20 @@ impl Sender {
         self.sent_millis <= now_millis()
     }
 
-    /// Keeps sending the session's deadline. A deadline that has passed is final, because the guard may have acted on
+    /// Keeps sending the deadline. A deadline that has passed is final, because the guard may have acted on
     /// it.
     pub async fn keep_sending(&mut self) -> Infallible {
         while !self.has_passed() {
             // If the pipe is full, the guard keeps an earlier deadline.
             let _ = self.send();
-            sleep(self.session.ttl() / UPDATES_PER_TTL).await;
+            sleep(((self.left)() / UPDATES_PER_DEADLINE).max(MIN_UPDATE_INTERVAL)).await;
         }
         std::future::pending().await
     }
 
     fn send(&mut self) -> io::Result<()> {
         // In this order, a pause between the two readings makes the deadline earlier.
-        let deadline = now_millis() + millis(self.session.left());
+        let deadline = now_millis() + millis((self.left)());
         self.writer.write_all(&deadline.to_ne_bytes())?;
         self.sent_millis = deadline;
         Ok(())

@@ -38,6 +38,7 @@ named! {
     NameKind "NAME_KIND_"
     NameMode "NAME_MODE_"
     EndReason "END_REASON_"
+    AbsenceReason "ABSENCE_REASON_"
     BarrierStepKind "BARRIER_STEP_KIND_"
     ServiceIntent "SERVICE_INTENT_"
     ChangeKind "CHANGE_KIND_"

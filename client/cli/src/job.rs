@@ -10,13 +10,12 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command as StdCommand;
 
-use quorate::Session;
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 
-use crate::deadline::Sender;
+use crate::deadline::{Sender, TimeLeft};
 use crate::failure::Failure;
 use crate::guard;
 use crate::signals::{exit_code, keep_exit_codes};
@@ -32,14 +31,14 @@ pub struct Job {
 }
 
 impl Job {
-    /// Starts a command with these additional environment variables. The command does not outlast the session.
-    pub fn start(command: &[OsString], env: &[(&str, String)], session: &Session) -> Result<Self, Failure> {
+    /// Starts a command with these additional environment variables. The command does not outlast the time that is left.
+    pub fn start(command: &[OsString], env: &[(&str, String)], left: TimeLeft) -> Result<Self, Failure> {
         check_executable(command).map_err(|error| Failure::cannot_run(command, &error))?;
         keep_exit_codes()?;
         let grouped = !io::stdin().is_terminal();
         guard::adopt_orphans()?;
         let unrelated = guard::running_children();
-        let deadline = Sender::new(session.clone())?;
+        let deadline = Sender::new(left)?;
         let mut process = guard::guard_command(command, grouped, deadline.path())?;
         process.envs(env.iter().map(|(name, value)| (name, value)));
         if grouped {
@@ -97,7 +96,7 @@ impl Job {
 }
 
 /// Checks that a command can be run, before any process is started for it.
-fn check_executable(command: &[OsString]) -> io::Result<()> {
+pub fn check_executable(command: &[OsString]) -> io::Result<()> {
     let program = command.first().map_or_else(|| OsStr::new(""), OsString::as_os_str);
     let check = |path: &Path| Ok(access(path, Access::EXEC_OK)?);
     if program.as_encoded_bytes().contains(&b'/') {

@@ -24,13 +24,14 @@ mod values;
 pub use admission::{InviteOutput, NodeKeys, UninviteOutput};
 pub use common::Header;
 pub use coordination::{
-    Barriers, Binding, ClosedBarrier, FreeOutput, GrantOutput, Leader, Lock, NameChange, Names, Sessions,
+    BarrierParticipant, Barriers, Binding, ClosedBarrier, FreeOutput, GrantOutput, Leader, Lock, NameChange, Names,
+    Sessions,
 };
 pub use database::{BackupFile, ForceOutput, HistoryRecord, RestoreOutput, Settings, VerifiedBackup};
 pub use etcd::{EtcdCopy, EtcdKey, EtcdKeys};
 pub use event::Event;
 pub use fencing::{Fencing, NodeFencing};
-pub use membership::{Agent, Links, Members, MembershipChange, Nodes};
+pub use membership::{Agent, Links, Members, MembershipChange, Nodes, View};
 pub use quorum::{Explanation, QuorumOutput, Voters};
 pub use recovery::{Decision, Plan, RecoveryOutput, Shifts};
 pub use roles::{AttributeChange, Attributes, Switchover};

@@ -28,10 +28,12 @@ impl PendingRequests {
         id.clone()
     }
 
-    /// Forgets a request if its result is certain.
+    /// Forgets a request if its result is certain. After a success, the other request belongs to an earlier generation.
     pub(crate) fn remove_if_certain<T>(&self, path: &str, is_leave: bool, result: &Result<T, Error>) {
-        if result.as_ref().err().is_none_or(Error::is_certain_refusal) {
-            self.lock().remove(&(path.to_owned(), is_leave));
+        match result {
+            Ok(_) => self.forget(path),
+            Err(error) if error.is_certain_refusal() => drop(self.lock().remove(&(path.to_owned(), is_leave))),
+            Err(_) => {}
         }
     }
 

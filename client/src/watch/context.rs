@@ -16,6 +16,7 @@ use super::options::ResumeOptions;
 use super::stream::{State, WatchStatus};
 use crate::attempt::Attempt;
 use crate::error::{Cause, Error, TriedList};
+use crate::liveness::MAX_SILENCE;
 use crate::pool::Pool;
 use crate::rotation::{Rotation, Step};
 use crate::staleness::{QuorumRequirement, SEARCH_TIMEOUT};
@@ -58,6 +59,8 @@ pub(super) struct Inbound<M> {
     idle_timer: Pin<Box<Sleep>>,
     /// Whether the wait for the next message has begun.
     is_waiting: bool,
+    /// Completes when the agent answers no probe.
+    silence: BoxFuture<'static, ()>,
     /// The search for a current agent, while this stream's agent is stale.
     search: Option<BoxFuture<'static, Option<usize>>>,
 }
@@ -100,7 +103,14 @@ impl WatchContext {
             let attempt = Attempt { require_quorum, ..self.pool.attempt(step.index, None) };
             let generation = attempt.generation;
             let limit = self.pool.options().call_timeout;
-            let cause = match timeout_at(self.deadline(limit), open(attempt, self.cursor.clone())).await {
+            let mut silence = attempt.clone().until_silent().boxed();
+            let opened = tokio::select! {
+                biased;
+                opened = timeout_at(self.deadline(limit), open(attempt, self.cursor.clone())) => opened.map_err(|_| limit),
+                // A slow link may need longer to connect, and gets that time in the next round.
+                () = &mut silence, if step.rounds_done == 0 => Err(MAX_SILENCE),
+            };
+            let cause = match opened {
                 Ok(Ok(response)) => {
                     let stream = response.into_inner();
                     let idle_timer = Box::pin(sleep(Duration::ZERO));
@@ -112,13 +122,14 @@ impl WatchContext {
                         stream,
                         idle_timer,
                         is_waiting: false,
+                        silence,
                         search: None,
                     });
                 }
                 Ok(Err(status)) => self.pool.cause(step.index, generation, &status),
-                Err(_) => {
+                Err(waited) => {
                     self.pool.reset_connection(step.index, generation);
-                    Cause::Silent(limit)
+                    Cause::Silent(waited)
                 }
             };
             redirect = self.on_failure(step.index, cause).await?;
@@ -147,9 +158,12 @@ impl WatchContext {
         if !std::mem::replace(&mut inbound.is_waiting, true) {
             inbound.idle_timer.as_mut().reset(self.deadline(idle));
         }
-        ready!(inbound.idle_timer.poll_unpin(cx));
+        let waited = match inbound.silence.poll_unpin(cx) {
+            Poll::Ready(()) => MAX_SILENCE,
+            Poll::Pending => ready!(inbound.idle_timer.poll_unpin(cx).map(|()| idle)),
+        };
         self.pool.reset_connection(inbound.index, inbound.generation);
-        Poll::Ready(Err(StreamEnd::Failed(Cause::Silent(idle))))
+        Poll::Ready(Err(StreamEnd::Failed(Cause::Silent(waited))))
     }
 
     /// Records a received message.

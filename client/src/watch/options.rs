@@ -37,6 +37,7 @@ impl ResumeOptions {
 pub struct MembershipWatchOptions {
     pub(crate) cursor: Option<String>,
     pub(crate) figures_interval: Option<Duration>,
+    pub(crate) with_missed_views: bool,
     pub(crate) resume: ResumeOptions,
 }
 
@@ -54,6 +55,12 @@ impl MembershipWatchOptions {
         self
     }
 
+    /// Also sends the views that are only history, such as those of the other side of a partition. They have `missed`.
+    #[must_use]
+    pub fn with_missed_views(self, with_missed_views: bool) -> Self {
+        Self { with_missed_views, ..self }
+    }
+
     pub(crate) fn check(&self) -> Result<(), OptionsError> {
         if let Some(interval) = self.figures_interval {
             check_range("figures_interval", interval, MIN_INTERVAL..=HOUR)?;
@@ -68,6 +75,7 @@ pub struct EventWatchOptions {
     pub(crate) cursor: Option<String>,
     pub(crate) kinds: Vec<EventKind>,
     pub(crate) path_prefix: String,
+    pub(crate) with_missed_views: bool,
     pub(crate) resume: ResumeOptions,
 }
 
@@ -82,6 +90,12 @@ impl EventWatchOptions {
     pub fn kinds(mut self, kinds: impl IntoIterator<Item = EventKind>) -> Self {
         self.kinds = kinds.into_iter().collect();
         self
+    }
+
+    /// Also sends the views that are only history, such as those of the other side of a partition. They have `missed`.
+    #[must_use]
+    pub fn with_missed_views(self, with_missed_views: bool) -> Self {
+        Self { with_missed_views, ..self }
     }
 
     /// Sends events of names and barriers only for this path prefix; empty means all.
@@ -155,7 +169,7 @@ macro_rules! resumable {
                 self
             }
 
-            /// Reconnects when nothing at all came for this long: 100 ms to 1 h, default 15 s. Agents send something every 5 s.
+            /// Reconnects when nothing at all came for this long: 100 ms to 1 h, default 15 s. Agents send something every 2 s.
             #[must_use]
             pub fn idle_timeout(mut self, timeout: Duration) -> Self {
                 self.resume.idle_timeout = timeout;

@@ -20,7 +20,7 @@ use crate::error::{Error, Tried};
 /// cursor. The watch holds them back until the last has arrived, so a program never gets only a part, or a part twice.
 ///
 /// **What it does on its own.** When the stream breaks, ends, or is silent for `idle_timeout`, the watch resumes after
-/// the last message. It tries the endpoints in turn, with growing pauses (with jitter, 4 s at most). The agent then
+/// the last message. It does the same within 2 s if its agent is frozen. It tries the endpoints in turn, with growing pauses (with jitter, 4 s at most). The agent then
 /// sends a snapshot with a reason: `RESUMED` means no gap, while `LAGGED` and `HISTORY_DROPPED` mean a gap that this
 /// snapshot bridges. The watch yields all three.
 ///
@@ -30,7 +30,7 @@ use crate::error::{Error, Tried};
 /// **When it ends.** With one error and then `None`: a refusal that another agent would repeat (as `BAD_CURSOR`), or
 /// [`Error::Unavailable`] when `give_up_after` is set and passed. Otherwise never.
 ///
-/// **Polling.** Works only while it is polled; nothing runs in the background. A reader that does not poll is held
+/// **Polling.** Works only while it is polled; only a probe of its agent runs in the background. A reader that does not poll is held
 /// back by HTTP/2 flow control, and the agent sends a `LAGGED` snapshot if it fell too far behind. Dropping the watch
 /// cancels the call.
 pub struct Watch<M> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate::v1::{self, SnapshotReason, ViewState};
+use quorate::v1::{self, CauseKind, SnapshotReason, ViewState};
 
 use super::recording::{Content, Entry, Recording};
 use crate::views::{History, ViewKey, id_of, members_of, names_of};
@@ -49,6 +49,10 @@ struct Reader<'a> {
     left: bool,
     /// Whether the stream has replayed everything that the reader missed while disconnected.
     live: bool,
+    /// The members by the first snapshot and all causes since; `None` before that snapshot.
+    members: Option<BTreeSet<String>>,
+    /// The view of a snapshot after a gap. An event may repeat it, with the causes for this reader.
+    repeatable: Option<ViewKey>,
     drops: usize,
     problems: Vec<String>,
 }
@@ -56,7 +60,17 @@ struct Reader<'a> {
 impl<'a> Reader<'a> {
     fn new(history: &'a History) -> Self {
         let (seen, problems) = (BTreeSet::new(), Vec::new());
-        Self { history, seen, installed: None, left: false, live: false, drops: 0, problems }
+        Self {
+            history,
+            seen,
+            installed: None,
+            left: false,
+            live: false,
+            members: None,
+            repeatable: None,
+            drops: 0,
+            problems,
+        }
     }
 
     fn apply(&mut self, entry: &Entry) {
@@ -64,8 +78,11 @@ impl<'a> Reader<'a> {
             Content::Snapshot { reason: SnapshotReason::Resumed, view, .. } => self.on_resume(view.as_ref()),
             Content::Snapshot { reason, view, state } => {
                 self.drops += usize::from(*reason != SnapshotReason::Start);
+                self.repeatable = view.as_ref().filter(|_| self.members.is_some()).map(id_of);
+                self.members.get_or_insert_with(|| view.iter().flat_map(names_of).map(String::from).collect());
                 self.on_snapshot(view.as_ref(), *state);
             }
+            Content::View(view) if self.repeatable.take() == Some(id_of(view)) => self.apply_causes(view),
             Content::View(view) => self.on_view(&entry.from, view),
             Content::Started { left } => {
                 if self.live && self.installed.is_some() && *left != self.installed {
@@ -116,6 +133,23 @@ impl<'a> Reader<'a> {
         }
         if !view.missed {
             self.install(id);
+            self.apply_causes(view);
+        }
+    }
+
+    fn apply_causes(&mut self, view: &v1::View) {
+        let (Some(members), Some(transition)) = (&mut self.members, &view.transition) else { return };
+        for cause in &transition.causes {
+            match cause.kind() {
+                CauseKind::Joined | CauseKind::Restarted | CauseKind::Returned => {
+                    members.insert(cause.node_name.clone())
+                }
+                CauseKind::Interrupted => false,
+                _ => members.remove(&cause.node_name),
+            };
+        }
+        if !members.iter().eq(BTreeSet::from_iter(names_of(view))) {
+            self.problems.push(format!("M1: the causes add up to {members:?} in {:?}", id_of(view)));
         }
     }
 

@@ -1,4 +1,4 @@
-//! Records event streams throughout a test, and checks them at the end (E1, V2, V3, V4).
+//! Records event streams throughout a test, and checks them at the end (E1, M1, V2, V3, V4).
 //!
 //! [`recording`] records one stream, [`check`] has the rules for one recording, and [`cursors`] resumes from every cursor on
 //! every agent. SDK streams fail over to other agents. A pinned stream always returns to its own agent. A roaming
@@ -211,7 +211,7 @@ fn lock(recording: &SharedRecording) -> MutexGuard<'_, Recording> {
 
 /// Reads a watch of the SDK, which reconnects by itself.
 async fn read_sdk_watch(client: Client, recording: SharedRecording) {
-    let mut watch = client.watch_events(EventWatchOptions::new()).expect("good options");
+    let mut watch = client.watch_events(EventWatchOptions::new().with_missed_views(true)).expect("good options");
     while let Some(message) = watch.next().await {
         match message {
             Ok(message) => lock(&recording).record(message),
@@ -238,7 +238,10 @@ async fn read_until_end(
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let mut client = EventServiceClient::connect(api.to_owned()).await?;
     let cursor = lock(recording).cursor().to_owned();
-    let mut stream = client.watch_events(v1::WatchEventsRequest { cursor, ..Default::default() }).await?.into_inner();
+    let mut stream = client
+        .watch_events(v1::WatchEventsRequest { cursor, with_missed_views: true, ..Default::default() })
+        .await?
+        .into_inner();
     while let Some(message) = stream.message().await? {
         lock(recording).record(message);
     }

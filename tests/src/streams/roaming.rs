@@ -20,7 +20,10 @@ pub(super) async fn read(apis: Vec<String>, recording: SharedRecording) {
 async fn until_event(api: &str, recording: &SharedRecording) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let mut client = EventServiceClient::connect(api.to_owned()).await?;
     let cursor = lock(recording).cursor().to_owned();
-    let mut stream = client.watch_events(WatchEventsRequest { cursor, ..Default::default() }).await?.into_inner();
+    let mut stream = client
+        .watch_events(WatchEventsRequest { cursor, with_missed_views: true, ..Default::default() })
+        .await?
+        .into_inner();
     let mut live = false;
     while let Some(message) = stream.message().await? {
         let is_new = match &message.message {

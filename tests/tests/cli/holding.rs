@@ -265,3 +265,30 @@ async fn b1_scripts_pass_barrier_together() {
     let other = spawn(&cli, &["barrier", "enter", "round", "--count", "2", "--participant", "w2"]);
     assert_eq!((again.await.unwrap().code, other.await.unwrap().code), (0, 0));
 }
+
+#[tokio::test]
+async fn b4_commands_get_their_ranks_and_all_values() {
+    let (_cluster, cli) = three_nodes(&[]).await;
+    let script = ["--", "sh", "-c", r#"echo "[$QUORATE_RANK, $QUORATE_SIZE, $QUORATE_PARTICIPANTS]""#];
+    let enter =
+        |name| ["barrier", "enter", "start", "--least", "2", "--most", "2", "--participant", name, "--value", name];
+    let second = spawn(&cli, &[&enter("w2")[..], &script].concat());
+    let first = cli.json(&enter("w1")).await;
+    assert_eq!((first["rank"].as_u64(), first["participants"][1]["value"].as_str()), (Some(0), Some("w2")));
+    let second: Value = serde_json::from_str(&second.await.unwrap().stdout).unwrap();
+    assert_eq!(second, serde_json::json!([1, 2, first["participants"]]));
+}
+
+#[tokio::test]
+async fn b5_a_failed_command_fails_the_others_and_errors_name_the_missing() {
+    let (_cluster, cli) = three_nodes(&[]).await;
+    let work = |name, command| {
+        spawn(&cli, &["barrier", "enter", "work", "--count", "2", "--double", "--participant", name, "--", command])
+    };
+    let (good, bad) = (work("w1", "true"), work("w2", "false"));
+    good.await.unwrap().assert_exit(5, "its command failed, by 'w2'");
+    assert_eq!(bad.await.unwrap().code, 1);
+    cli.run(&["barrier", "enter", "all", "--members", "--deadline", "300ms"]).await.assert_exit(5, "node n3");
+    cli.run(&["barrier", "enter", "some", "--members", "--wait", "2s"]).await.assert_exit(8, "n3");
+    cli.run(&["barrier", "enter", "typo", "--members", "role=bd"]).await.assert_exit(2, "no member");
+}

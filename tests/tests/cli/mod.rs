@@ -4,6 +4,7 @@ mod absent_nodes;
 mod changes;
 mod commands;
 mod drains;
+mod following;
 mod guard;
 mod holding;
 mod logs;

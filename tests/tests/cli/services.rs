@@ -193,7 +193,7 @@ async fn many_large_definitions_are_applied_at_once_and_listed() {
         };
         let path = folder.path().join("services.toml");
         fs::write(&path, (0..190).map(define).collect::<String>()).unwrap();
-        let applied = cli.json(&["service", "apply", path.to_str().unwrap(), "--yes"]).await;
+        let applied = cli.json(&["service", "apply", path.to_str().unwrap(), "--yes", "--timeout=1m"]).await;
         assert_eq!(applied["changes"].as_array().map(Vec::len), Some(190));
     }
     let listed = cli.json(&["service", "list"]).await;

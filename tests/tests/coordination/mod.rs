@@ -1,5 +1,6 @@
 //! System tests of sessions, names, locks, elections, barriers and events, with real agents.
 
+mod barriers;
 mod defaults;
 mod events;
 mod fencing;

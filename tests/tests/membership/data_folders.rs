@@ -5,7 +5,7 @@ use std::fs;
 
 use quorate_tests::{Plan, Probe, id_of, services::LONG_TIMEOUTS};
 
-use super::copy;
+use super::{copy, copy_running};
 
 /// As after a restore from a backup that is some starts old.
 #[tokio::test]
@@ -13,7 +13,7 @@ async fn u5_restored_data_folder_is_moved_aside() {
     let mut cluster = Plan::new(3).flags(&LONG_TIMEOUTS).form_quorate().await;
     let data = cluster.agent("n1").spec().data.clone();
     let old = data.with_extension("old");
-    copy(&data, &old);
+    copy_running(cluster.agent("n1"), &old);
     for _ in 0..2 {
         cluster.agent_mut("n1").sigkill();
         cluster.quorum_of(&["n2", "n3"]).await;

@@ -122,7 +122,7 @@ async fn errors_carry_a_documented_reason() {
     check_refusal(members.list_nodes(list).await, Code::InvalidArgument, "BAD_PAGE_TOKEN");
     for (nanos, seconds) in [(99_999_999, 0), (0, -1), (1, 3600), (0, 0)] {
         let figures_interval = Some(prost_types::Duration { seconds, nanos });
-        let watch = WatchMembershipRequest { cursor: String::new(), figures_interval };
+        let watch = WatchMembershipRequest { figures_interval, ..<_>::default() };
         check_refusal(members.watch_membership(watch).await, Code::InvalidArgument, "BAD_REQUEST");
     }
     let watch = |cursor: &str, kinds: &[i32]| WatchEventsRequest {

@@ -17,6 +17,13 @@ mod seeds;
 mod wire;
 
 /// Copies a data folder while its agent runs.
+/// Copies the data folder of an agent that runs, as a snapshot of its disk would.
+fn copy_running(agent: &quorate_tests::Agent, to: &Path) {
+    agent.sigstop();
+    copy(&agent.spec().data, to);
+    agent.sigcont();
+}
+
 fn copy(from: &Path, to: &Path) {
     fs::create_dir(to).unwrap();
     for file in fs::read_dir(from).unwrap().map(Result::unwrap).filter(|file| file.path().is_file()) {

@@ -88,7 +88,7 @@ impl Machines {
         plan.specs().iter_mut().for_each(|spec| spec.cluster.clone_from(&foreign.agent("n1").spec().cluster));
         let cluster = plan.start_with_quorum().await;
         for agent in cluster.agents() {
-            copy(&agent.spec().data, &old_copy_path(&agent.spec().data));
+            super::copy_running(agent, &old_copy_path(&agent.spec().data));
         }
         Self { cluster, foreign, rng }
     }

@@ -52,9 +52,11 @@ async fn a_copied_data_folder_is_refused() {
     let mut cluster = Cluster::form(2).await;
     let view = cluster.agree_all().await;
     let (name, data) = ("n2".to_owned(), cluster.agent("n2").spec().data.clone());
+    let saved = data.with_extension("saved");
+    super::copy_running(cluster.agent("n2"), &saved);
     let copy = cluster.add("copy", |spec| {
         spec.name = name;
-        copy(&data, &spec.data);
+        copy(&saved, &spec.data);
     });
     // The copy counts one start more than the original, so the original is the stale node. Only one of the two is
     // admitted, the other learns the reason, and the name is in the view once.

@@ -107,7 +107,7 @@ async fn c3_cli_fails_over_from_isolated_agent_or_warns() {
     alone.assert_exit(0, "may be stale");
     let folder = tempfile::tempdir().unwrap();
     let backup = cluster.cli(&["n3"]).run(&["backup", folder.path().join("backup").to_str().unwrap()]).await;
-    assert!(backup.stderr.contains("may be stale"), "{backup:?}");
+    backup.assert_exit(3, "--allow-stale");
 }
 
 #[tokio::test]

@@ -5,6 +5,7 @@ mod departures;
 mod disk;
 mod lost_writes;
 mod operations;
+mod promises;
 mod responses;
 mod slow_disks;
 mod voters;

@@ -54,7 +54,7 @@ async fn g2_g3_disabled_features_start_with_the_upgrade_of_the_last_member() {
 
     let cli = cli(&cluster);
     switch_program(&mut cluster, &cli, &leader, agent_program()).await;
-    wait_until("all features", async || features_in_use(&cluster, &upgraded).await == 8).await;
+    wait_until("all features", async || features_in_use(&cluster, &upgraded).await == 10).await;
     let before = client(&cluster).value("a").await.unwrap().unwrap().modified_revision.to_string();
     client(&cluster).put_value("a", "3").await.unwrap();
 

@@ -1,4 +1,4 @@
-//! Background load for the upgrade tests: clients that run continuously, and check the guarantees of locks and watches.
+//! Background load for the upgrade tests: clients that run continuously, and check the guarantees of locks, barriers and watches.
 
 use std::sync::{
     Arc,
@@ -10,7 +10,8 @@ use quorate::{Client, SessionOptions, ValueWatchOptions, v1};
 use quorate_tests::{MAX_WAIT, wait_until};
 use tokio::task::JoinSet;
 
-/// Two writers that count in turns, each under a lock, and a reader that watches the count. No call of theirs may fail.
+/// Two writers that count in turns, each under a lock, and meet at a barrier after each turn. A reader watches the count.
+/// No call of theirs may fail.
 pub struct Load {
     tasks: JoinSet<()>,
     /// The last count that the reader saw.
@@ -24,7 +25,14 @@ fn number(bytes: &[u8]) -> u64 {
 /// S1: nobody else holds the lock meanwhile, and its tokens rise.
 async fn write(client: Client, holders: Arc<AtomicU64>, last_token: Arc<std::sync::Mutex<(u64, u64)>>) {
     let session = client.open_session(SessionOptions::new().ttl(MAX_WAIT)).await.unwrap();
+    let plan =
+        v1::BarrierPlan { parties: Some(v1::barrier_plan::Parties::Count(2)), is_double: true, ..<_>::default() };
+    let mut last_generation = None;
     loop {
+        // B1: agents of both releases let the same participants pass.
+        let generation = session.enter_barrier("step", plan.clone()).await.unwrap().generation;
+        assert!(last_generation.replace(generation).is_none_or(|last| generation == last + 1));
+        assert_eq!(session.leave_barrier("step").await.unwrap().generation, generation);
         let token =
             session.acquire(v1::LockClaim { path: "turn".into(), ..<_>::default() }).await.unwrap().token.unwrap();
         assert_eq!(holders.fetch_add(1, SeqCst), 0, "two holders");

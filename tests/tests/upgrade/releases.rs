@@ -32,7 +32,9 @@ async fn g1_five_nodes_upgrade_and_downgrade_under_load() {
     let previous = PreviousRelease::find();
     let (old, new) = (previous.file("quorated"), agent_program());
     let sizes = [("berlin", 5), ("paris", 1), ("rome", 1)];
-    let mut sites = Sites::form_with_program(&sizes, &old, &["--disable-feature=named-risks"]).await;
+    let flags =
+        ["--disable-feature=named-risks", "--disable-feature=member-cursors", "--disable-feature=barrier-results"];
+    let mut sites = Sites::form_with_program(&sizes, &old, &flags).await;
     let (fixture, shop, client) = (ServiceFixture::default(), TicketService::default(), client(sites.site("berlin")));
     shop.define_in_all(&sites, &["berlin", "paris"]).await;
     shop.define_ticket(&cli(sites.site("paris")), "sites = [\"berlin\", \"paris\"]\n").await;

@@ -1,11 +1,38 @@
 //! Arguments of the commands that show or change members, voters and settings.
 
+use std::ffi::OsString;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
+use super::coordination::WaitArgs;
+
 /// Maximum number of voters that a cluster chooses by default.
 pub const DEFAULT_MAX_VOTERS: u32 = 5;
+
+/// Flags of `members`.
+#[derive(Debug, Args)]
+pub struct MembersArgs {
+    /// File that remembers the last change which the command has handled
+    #[arg(long, value_name = "FILE", requires = "command")]
+    pub cursor_file: Option<PathBuf>,
+    /// Command to run at each change of members, and its arguments
+    #[arg(last = true, value_name = "COMMAND", requires = "cursor_file")]
+    pub command: Vec<OsString>,
+}
+
+/// Flags of `quorum`.
+#[derive(Debug, Args)]
+#[command(mut_arg("wait", |wait| wait.requires("command")))]
+pub struct QuorumArgs {
+    /// How long to wait.
+    #[command(flatten)]
+    pub wait: WaitArgs,
+    /// Command to run while the node has quorum, and its arguments
+    #[arg(last = true, value_name = "COMMAND")]
+    pub command: Vec<OsString>,
+}
 
 /// Flags of `status`.
 #[derive(Debug, Args)]

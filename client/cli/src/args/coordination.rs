@@ -74,8 +74,12 @@ Examples:
 
 pub const ENTER_EXAMPLES: &str = "\
 All participants must give the same settings for the barrier. A command runs once all participants
-have arrived. With --double, they also wait for each other after their commands have ended; a
-command whose session is lost is stopped as described in `quorate lock --help`.
+have arrived. Its environment has QUORATE_GENERATION, QUORATE_RANK, QUORATE_SIZE and
+QUORATE_BARRIER_TOKEN, and with --value also QUORATE_PARTICIPANTS, a JSON array in the order of ranks.
+
+With --double, the participants also wait for each other after their commands have ended, and all
+fail if one command fails. With --double or --most, a command whose session is lost is stopped as
+described in `quorate lock --help`.
 
 Exits with 8 when not all have arrived within --wait, with 5 when the barrier was broken, and
 otherwise with the exit code of the command.
@@ -86,7 +90,9 @@ Examples:
   quorate barrier enter start --group workers --least 2
   quorate barrier enter work --count 3 --double --departure shrink -- ./work
   quorate barrier enter schema-ready --count 1 --stays-open
-  quorate barrier enter round --count 3 --participant worker-2";
+  quorate barrier enter round --count 3 --participant worker-2
+  quorate barrier enter addresses --count 3 --value 10.0.0.2:29500
+  quorate barrier enter train --least 2 --most 8 --last-call 30s -- ./train";
 
 pub const SESSIONS_EXAMPLES: &str = "\
 When you end a session, its program learns this with its next keep-alive, within a third of the
@@ -307,7 +313,7 @@ pub struct PrefixArgs {
 pub enum BarrierAction {
     /// Join a barrier, and wait until all participants are there
     #[command(after_help = ENTER_EXAMPLES)]
-    Enter(EnterArgs),
+    Enter(Box<EnterArgs>),
     /// List barriers that are in use
     #[command(after_help = "Examples:\n  quorate barrier list\n  quorate barrier list jobs/")]
     List(ListArgs),
@@ -346,10 +352,22 @@ pub struct EnterArgs {
     /// Join this group of sessions, and wait for all of them
     #[arg(long, value_name = "NAME", group = "parties")]
     pub group: Option<String>,
-    /// With --group: wait for at least this many sessions
-    #[arg(long, value_name = "COUNT", requires = "group", default_value_t = 1)]
-    pub least: u32,
-    /// Also wait for each other after the commands have ended
+    /// A rendezvous: take in up to this many participants; further ones wait as spares
+    #[arg(long, value_name = "COUNT", group = "parties", value_parser = clap::value_parser!(u32).range(1..), requires = "least")]
+    pub most: Option<u32>,
+    /// With --group or --most: wait for at least this many participants [default with --group: 1]
+    #[arg(long, value_name = "COUNT", conflicts_with_all = ["count", "members"])]
+    pub least: Option<u32>,
+    /// With --most: once --least are there, wait this long for more
+    #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration, conflicts_with_all = ["count", "members", "group"])]
+    pub last_call: Option<Duration>,
+    /// Give this text to all participants, and get theirs
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    pub value: Option<OsString>,
+    /// Generation to pass: one more than the last. If it was passed meanwhile, return at once
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(1..))]
+    pub generation: Option<u64>,
+    /// Also wait for each other after the commands have ended; if one fails, all fail
     #[arg(long, requires = "command", conflicts_with = "stays_open")]
     pub double: bool,
     /// Stay open once all have arrived: later participants pass at once
@@ -361,7 +379,7 @@ pub struct EnterArgs {
     /// Effect of a participant that leaves before all have arrived
     #[arg(long, value_enum, default_value_t = Departure::Abort)]
     pub departure: Departure,
-    /// Time limit from the first arrival until all have arrived; after that, nobody passes
+    /// Time limit from the first arrival until all have arrived; after that, nobody passes. A rendezvous goes on without a late minority
     #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
     pub deadline: Option<Duration>,
     /// How long to wait.

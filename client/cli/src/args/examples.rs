@@ -54,12 +54,26 @@ Examples:
   quorate leave --endpoint 10.0.0.3:7401
   quorate leave --endpoint 10.0.0.3:7401 --yes --timeout 2m";
 
+pub(super) const MEMBERS_EXAMPLES: &str = "\
+A command runs for the present members first, and then for each change, in order. It gets the view as
+JSON on its input, and QUORATE_VIEW, QUORATE_MEMBERS, QUORATE_JOINED and QUORATE_DEPARTED. If it fails,
+quorate exits with its code, and the next start repeats that change.
+
+Examples:
+  quorate members
+  quorate members -o json | jq -r '.view.members[].node_name'
+  quorate members --cursor-file /var/lib/proxy/cursor -- ./update-proxy";
+
 pub(super) const QUORUM_EXAMPLES: &str = "\
 Exits with 0 when the node has quorum, and with 7 when it does not. The first endpoint that answers
 is used: to ask a certain node, give only its endpoint.
 
+With a command, it waits for quorum and runs the command, with QUORATE_EPOCH. When the node loses
+quorum or its agent is silent, the command is killed before other nodes go on without this one.
+
 Examples:
   quorate quorum && echo safe
+  quorate quorum --wait 1m -- ./writer
   quorate quorum --endpoint 10.0.0.2:7401 -o json | jq .quorum.epoch";
 
 pub(super) const VOTERS_EXAMPLES: &str = "\

@@ -37,8 +37,10 @@ impl HistoryEnd {
 
 /// Follows until the stream fails.
 pub async fn run(mut app: App, selection: EventFilter, end: HistoryEnd) -> Result<(), Failure> {
-    let mut options =
-        EventWatchOptions::new().kinds(selection.kinds.iter().copied()).path_prefix(&selection.path_prefix);
+    let mut options = EventWatchOptions::new()
+        .kinds(selection.kinds.iter().copied())
+        .path_prefix(&selection.path_prefix)
+        .with_missed_views(true);
     if !end.cursor.is_empty() {
         options = options.cursor(end.cursor);
     }

@@ -168,7 +168,8 @@ impl HeldSession {
                 _ = self.signals.next() => return Ok(()),
             }
         }
-        let mut job = Job::start(command, env, &self.session)?;
+        let session = self.session.clone();
+        let mut job = Job::start(command, env, Box::new(move || session.left()))?;
         loop {
             tokio::select! {
                 biased;
@@ -229,7 +230,7 @@ fn lost_failure(subject: &str, loss: &Loss, suffix: &str) -> Failure {
 }
 
 /// Prints a hint on standard error, if that is a terminal.
-fn print_hint(text: &str) {
+pub fn print_hint(text: &str) {
     let mut stderr = io::stderr();
     if stderr.is_terminal() {
         let _ = writeln!(stderr, "{text}");

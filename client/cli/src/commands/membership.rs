@@ -88,11 +88,15 @@ pub async fn evict(mut app: App, args: EvictArgs) -> Result<(), Failure> {
     };
     question += secret;
     let end_quorum = confirm_departure(&question, loss, args.yes, args.end_quorum)?;
+    let view = app.client.view().await.ok().and_then(|response| response.view).unwrap_or_default();
+    let is_member = view.members.iter().any(|member| member.node_name == args.node);
+    let result =
+        if is_member { format!("a view without {name} follows") } else { "it was no member, so the view stays".into() };
     let request = v1::EvictNodeRequest { node_name: args.node.clone(), reason: args.reason, end_quorum };
     let response = app.client.evict_with(request).await.map_err(map_quorum_refusal)?;
     let header = response.header.as_ref().map(Header::from);
     let change = MembershipChange { action: "evict", node_name: args.node, header, confirmed: None };
-    report(&mut app, &change, &format!("{name} is evicted; a view without {name} follows{secret}"))
+    report(&mut app, &change, &format!("{name} is evicted; {result}{secret}"))
 }
 
 /// Lifts an eviction.

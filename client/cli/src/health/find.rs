@@ -29,6 +29,7 @@ pub(super) fn problems(endpoint: &str, best: &AgentView, reports: &[EndpointRepo
         }
     }
     problems.extend(missing_voters(endpoint, best));
+    problems.extend(links::damped_nodes(&same_side));
     problems.extend(agent_problems(others()));
     problems.extend(links::problems(&same_side));
     problems

@@ -1,4 +1,4 @@
-//! Finds faulty links between members.
+//! Finds faulty links between members, and nodes that damping keeps out.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,6 +45,33 @@ pub(super) fn problems(agents: &[(&str, &AgentView)]) -> Vec<Problem> {
         problem(ProblemKind::BadLink, text, pairs.into_iter().flatten(), "links", endpoint)
     };
     faults.into_iter().map(describe).collect()
+}
+
+/// Returns the nodes that damping keeps out of the view, each with the longest wait that one of these agents asks for.
+pub(super) fn damped_nodes(agents: &[(&str, &AgentView)]) -> Vec<Problem> {
+    let mut waits: BTreeMap<&str, (i64, &str)> = BTreeMap::new();
+    for (endpoint, agent) in agents {
+        for node in agent.nodes.nodes.iter().filter(|node| node.state() == NodeState::Outsider) {
+            if let Some(seconds) = node.link.as_ref().and_then(damping_seconds) {
+                let longest = waits.entry(&node.node_name).or_default();
+                *longest = (*longest).max((seconds, endpoint));
+            }
+        }
+    }
+    let describe = |(node, (seconds, endpoint))| {
+        let text =
+            format!("damping holds {node} back after its failures: it may join in {seconds} s, if it stays reachable");
+        problem(ProblemKind::Damped, text, [node], "links", endpoint)
+    };
+    waits.into_iter().map(describe).collect()
+}
+
+/// Returns the time until a link counts, rounded up; none if it counts already, or does not work.
+fn damping_seconds(link: &Link) -> Option<i64> {
+    let working =
+        link.channels.iter().filter(|channel| channel.relayed_by.is_empty() && channel.state() == ChannelState::Up);
+    let holds = working.map(|channel| channel.hold.map_or(0, |hold| hold.seconds + i64::from(hold.nanos > 0)));
+    holds.min().filter(|seconds| *seconds > 0 && !link.trusted)
 }
 
 fn link_faults(link: &Link) -> Vec<LinkFault> {

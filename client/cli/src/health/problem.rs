@@ -30,6 +30,8 @@ pub enum ProblemKind {
     NodeWithoutQuorum,
     /// Voters are not in the view.
     MissingVoters,
+    /// A node works again after failures, and must stay reachable for a while before it joins.
+    Damped,
     /// Two members do not reach each other as they should.
     BadLink,
     /// A service fails, or suits no node.

@@ -219,3 +219,22 @@ fn unreachable_endpoint_is_no_problem_unless_all_are() {
     let error = Health::new(vec![unreachable_report("a:1"), unreachable_report("b:1")]).err().unwrap();
     assert_eq!(error.to_string(), "no endpoint could serve the call: a:1: connection refused; b:1: connection refused");
 }
+
+#[test]
+fn node_that_damping_holds_back_is_reported_with_its_wait() {
+    let mut observer = agent("n1", 5, &ALL_NODES, Some(2));
+    let mut held = v1::Node { state: v1::NodeState::Outsider.into(), ..peer("n4", false) };
+    let link = held.link.as_mut().unwrap();
+    link.trusted = false;
+    for (channel, millis) in link.channels.iter_mut().zip([24_100, 60_000]) {
+        (channel.trusted, channel.hold) = (false, std::time::Duration::from_millis(millis).try_into().ok());
+    }
+    observer.nodes.nodes.push(held);
+    let health = health([observer]);
+    assert_eq!(kinds(&health), [ProblemKind::Damped]);
+    assert!(
+        health.problems[0].text.contains("n4 back after its failures: it may join in 25 s"),
+        "{:?}",
+        health.problems
+    );
+}

@@ -100,7 +100,35 @@ objects! {
         missing: u32,
         missing_nodes: Vec<String>,
         missing_session_ids: Vec<String>,
+        absent: Vec<AbsentParticipant> = list(&barrier.absent),
         past: Vec<PastGeneration> = list(&barrier.past),
+    }
+
+    /// A participant that is missing at a barrier.
+    struct AbsentParticipant from(absent: &v1::AbsentParticipant) {
+        name: Option<String> = non_empty(&absent.name),
+        session_id: Option<String> = non_empty(&absent.session_id),
+        node_name: Option<String> = non_empty(&absent.node_name),
+        reason: String = enum_name::<v1::AbsenceReason>(absent.reason),
+    }
+
+    /// A participant that has passed a barrier.
+    pub struct BarrierParticipant from(participant: &v1::BarrierParticipant) {
+        name: Option<String> = non_empty(&participant.name),
+        session_id: String,
+        node_name: String,
+        /// The value as text; null if it is not text.
+        value: Option<String> = String::from_utf8(participant.value.clone()).ok(),
+        value_base64: String = STANDARD.encode(&participant.value),
+    }
+
+    /// The result of a generation, without its token.
+    pub struct BarrierResult from(result: &v1::BarrierResult) {
+        rank: Option<u32>,
+        size: u32,
+        participants: Vec<BarrierParticipant> = list(&result.participants),
+        absent: Vec<AbsentParticipant> = list(&result.absent),
+        absent_total: u32,
     }
 
     /// The outcome of a past generation.
@@ -209,10 +237,12 @@ pub struct GrantOutput<'a> {
     pub token: Option<Token>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub generation: Option<u64>,
+    #[serde(flatten)]
+    pub result: Option<BarrierResult>,
 }
 
 impl<'a> GrantOutput<'a> {
     pub fn new(event: &'static str, path: &'a str, session: &'a OpenSession) -> Self {
-        Self { event, path, session_id: session.id(), token: None, generation: None }
+        Self { event, path, session_id: session.id(), token: None, generation: None, result: None }
     }
 }

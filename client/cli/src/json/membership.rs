@@ -1,5 +1,7 @@
 //! JSON output for views, nodes, links and agents.
 
+use std::collections::BTreeMap;
+
 use quorate::v1;
 use serde::Serialize;
 
@@ -24,6 +26,8 @@ objects! {
         node_id: String,
         boot_id: String,
         since_incarnation: u64,
+        labels: BTreeMap<String, String> = member.labels.clone().into_iter().collect(),
+        api_address: Option<String> = non_empty(&member.api_address),
     }
 
     /// The change from one view to the next.
@@ -61,6 +65,8 @@ objects! {
         since_incarnation: u64,
         view_id: Option<ViewId> = node.view_id.as_ref().map(ViewId::from),
         self_distrust: bool,
+        labels: BTreeMap<String, String> = node.labels.clone().into_iter().collect(),
+        api_address: Option<String> = non_empty(&node.api_address),
         link: Option<Link> = node.link.as_ref().map(Link::from),
     }
 

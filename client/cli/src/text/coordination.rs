@@ -9,6 +9,8 @@ use crate::output::{Paint, Tone};
 const MAX_VALUE_CHARS: usize = 40;
 /// Maximum number of a session's paths in a sentence.
 const MAX_PATHS: usize = 5;
+/// Maximum number of absent participants in a sentence.
+const MAX_ABSENT: usize = 10;
 
 /// Explanation for a lock that has no holder but is unavailable.
 const RESERVED_TEXT: &str = "reserved because its former holder may still be running";
@@ -219,8 +221,8 @@ pub fn barriers<'a>(barriers: impl IntoIterator<Item = &'a v1::Barrier>, paint: 
         };
         let last = match barrier.past.last() {
             None => "-".to_owned(),
-            Some(past) if past.released => format!("{} passed", past.generation),
-            Some(past) => format!("{} broken: {}", past.generation, past.broken),
+            Some(past) if past.broken.is_empty() => format!("{} passed", past.generation),
+            Some(past) => format!("{} broken: {}", past.generation, escape(&past.broken)),
         };
         [
             barrier.path.clone(),
@@ -236,12 +238,33 @@ pub fn barriers<'a>(barriers: impl IntoIterator<Item = &'a v1::Barrier>, paint: 
 
 /// Formats the number of missing participants, and their names as far as they are known.
 pub fn missing_participants(barrier: &v1::Barrier) -> String {
-    let known = [barrier.missing_nodes.as_slice(), &barrier.missing_session_ids].concat();
-    match (barrier.missing, known.is_empty()) {
+    match (barrier.missing, barrier.absent.is_empty()) {
         (0, _) => "-".to_owned(),
         (missing, true) => missing.to_string(),
-        (missing, false) => format!("{missing}: {}", known.join(", ")),
+        (missing, false) => format!("{missing}: {}", absent_participants(&barrier.absent)),
     }
+}
+
+/// Names the first absent participants.
+pub fn absent_participants(absent: &[v1::AbsentParticipant]) -> String {
+    let describe = |absent: &v1::AbsentParticipant| {
+        let who = [&absent.name, &absent.session_id, &absent.node_name].into_iter().find(|text| !text.is_empty());
+        let who = escape(who.map_or("", String::as_str));
+        match absent.reason() {
+            v1::AbsenceReason::Late => who.to_string(),
+            _ => format!("{who} ({})", enum_name::<v1::AbsenceReason>(absent.reason)),
+        }
+    };
+    let more = (absent.len() > MAX_ABSENT).then(|| "...".to_owned());
+    absent.iter().take(MAX_ABSENT).map(describe).chain(more).collect::<Vec<_>>().join(", ")
+}
+
+/// Formats the participants that passed a barrier, one per row.
+pub fn barrier_participants(participants: &[v1::BarrierParticipant], paint: Paint) -> String {
+    let rows = participants.iter().enumerate().map(|(rank, participant)| {
+        [rank.to_string(), or_dash(&participant.name), participant.node_name.clone(), value(&participant.value)]
+    });
+    paint.plain_table(["RANK", "PARTICIPANT", "NODE", "VALUE"], rows)
 }
 
 #[cfg(test)]

@@ -91,7 +91,15 @@ async fn evict_readmit_and_leave_send_expected_requests() {
     assert_eq!(json(&endpoints, "leave --yes").await["confirmed"], true);
     assert_eq!(
         agent.calls(),
-        ["ExplainQuorum n3", "EvictNode n3 broken", "ReadmitNode n3", "GetAgent", "ExplainQuorum n1", "Leave"]
+        [
+            "ExplainQuorum n3",
+            "GetView",
+            "EvictNode n3 broken",
+            "ReadmitNode n3",
+            "GetAgent",
+            "ExplainQuorum n1",
+            "Leave"
+        ]
     );
 
     let (code, line) = failure(&[&agent.address, &other.address], "leave --yes").await;
@@ -99,7 +107,7 @@ async fn evict_readmit_and_leave_send_expected_requests() {
     let (code, line) = failure(&endpoints, "evict n3 --reason broken").await;
     assert_eq!(code, 2);
     assert!(line.contains("--yes"), "{line}");
-    assert_eq!(agent.calls()[6..], ["ExplainQuorum n3", "GetRecovery"]);
+    assert_eq!(agent.calls()[7..], ["ExplainQuorum n3", "GetRecovery"]);
 }
 
 #[tokio::test]

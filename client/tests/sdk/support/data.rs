@@ -51,6 +51,7 @@ pub fn member(name: &str, since_incarnation: u64) -> v1::Member {
         node_id: format!("00000000-0000-4000-8000-0000000000{name}"),
         boot_id: format!("00000000-0000-4000-8000-1111111111{name}"),
         since_incarnation,
+        ..<_>::default()
     }
 }
 
@@ -70,7 +71,7 @@ pub fn node(name: &str, is_self: bool) -> v1::Node {
         is_self,
         since_incarnation: 3,
         view_id: Some(view_id(12)),
-        self_distrust: false,
+        ..<_>::default()
     }
 }
 
