@@ -111,7 +111,7 @@ func TestASilentAgentIsLeftWithinTwoSeconds(t *testing.T) {
 		}
 		a.freeze("n1:1", true)
 		begun := time.Now()
-		if _, err := lock.Acquire(t.Context()); err != nil || time.Since(begun) != 2*probe {
+		if _, err := lock.Acquire(t.Context()); err != nil || time.Since(begun) != probeInterval+probeTimeout {
 			t.Error(time.Since(begun), err)
 		}
 		if !strings.Contains(log.String(), "trying the next agent") || !strings.Contains(log.String(), "endpoint=n1:1") {
@@ -124,11 +124,11 @@ func TestASilentAgentIsLeftWithinTwoSeconds(t *testing.T) {
 func TestASignOfLifeDoesNotWaitForASilentAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := &agents{}
-		stubs := a.session(t, nil).pool.stubs[0]
-		for frozen, expected := range map[bool]time.Duration{false: 5 * time.Second, true: 2 * probe} {
+		probe := a.session(t, nil).pool.probes[0]
+		for frozen, expected := range map[bool]time.Duration{false: 5 * time.Second, true: probeInterval + probeTimeout} {
 			a.freeze("n1:1", frozen)
 			begun := time.Now()
-			err := answered(t.Context(), stubs, make(chan error), 5*time.Second)
+			err := answered(t.Context(), probe, make(chan error), 5*time.Second)
 			if !errors.Is(err, ErrSilent) || time.Since(begun) != expected {
 				t.Error(frozen, time.Since(begun), err)
 			}

@@ -21,6 +21,9 @@ import (
 func streamingClient(t *testing.T) (client *Client, send func(...any)) {
 	steps := make(chan any, 100)
 	_, client = serveWith(t, func(stream grpc.ServerStream) (err error) {
+		if isProbe(stream) {
+			return stream.SendMsg(&v1.GetQuorumResponse{})
+		}
 		for err == nil {
 			var step any
 			select {
@@ -45,6 +48,11 @@ func streamingClient(t *testing.T) (client *Client, send func(...any)) {
 		}
 		synctest.Wait()
 	}
+}
+
+func isProbe(stream grpc.ServerStream) bool {
+	method, _ := grpc.Method(stream.Context())
+	return method == v1.QuorumService_GetQuorum_FullMethodName
 }
 
 func snapshotMessage(path, cursor string, first bool) *v1.WatchValuesResponse {

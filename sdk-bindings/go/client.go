@@ -67,7 +67,8 @@ func Connect(options Options) (*Client, error) {
 	}, nil
 }
 
-// Close closes all connections. Running calls and watches end with [ErrClosed]. Close sessions first.
+// Close closes all connections. Running calls, watches and quorum leases end with [ErrClosed].
+// Close sessions first.
 func (c *Client) Close() { c.pool.close() }
 
 // Options returns the options of the client, with all defaults.
@@ -207,14 +208,30 @@ func (m *Membership) Nodes(ctx context.Context) iter.Seq2[*v1.Node, error] {
 // Watch watches views, transitions, nodes and links. If figures is above 0, the agent sends the figures of all nodes
 // and links at this interval: 100 ms to 1 h.
 func (m *Membership) Watch(figures time.Duration, options WatchOptions) *Watch[v1.WatchMembershipResponse] {
+	return m.WatchWith(MembershipWatchOptions{WatchOptions: options, Figures: figures})
+}
+
+// MembershipWatchOptions are options of [Membership.WatchWith].
+type MembershipWatchOptions struct {
+	WatchOptions
+	// Figures is the interval of the figures, as for [Membership.Watch].
+	Figures time.Duration
+	// WithMissedViews also sends the views that the answering node learned of later, such as those of the other side of
+	// a partition. They have Missed set.
+	WithMissedViews bool
+}
+
+// WatchWith is [Membership.Watch] with more options.
+func (m *Membership) WatchWith(options MembershipWatchOptions) *Watch[v1.WatchMembershipResponse] {
 	type stream = grpc.ServerStreamingClient[v1.WatchMembershipResponse]
 	var interval *durationpb.Duration
-	if figures > 0 {
-		interval = durationpb.New(figures)
+	if options.Figures > 0 {
+		interval = durationpb.New(options.Figures)
 	}
-	return newWatch(m.pool, options, func(ctx context.Context, stubs *Stubs, cursor string) (stream, error) {
-		request := &v1.WatchMembershipRequest{Cursor: cursor, FiguresInterval: interval}
-		return stubs.Membership.WatchMembership(ctx, request)
+	return newWatch(m.pool, options.WatchOptions, func(ctx context.Context, stubs *Stubs, cursor string) (stream, error) {
+		return stubs.Membership.WatchMembership(ctx, &v1.WatchMembershipRequest{
+			Cursor: cursor, FiguresInterval: interval, WithMissedViews: options.WithMissedViews,
+		})
 	})
 }
 
@@ -443,12 +460,14 @@ func (r *Recovery) Watch(options WatchOptions) *Watch[v1.WatchRecoveryResponse] 
 // Events watches the events of the cluster, in one order and without gaps.
 type Events struct{ part }
 
-// EventFilter selects events. The zero value selects all events.
+// EventFilter selects events. The zero value selects all events but those of missed views.
 type EventFilter struct {
 	// Kinds are the kinds of events; all kinds if empty.
 	Kinds []v1.EventKind
 	// PathPrefix selects only those events of names and barriers whose paths have this prefix.
 	PathPrefix string
+	// WithMissedViews is as in [MembershipWatchOptions].
+	WithMissedViews bool
 }
 
 // Watch watches events of views, quorum, sessions, names and barriers.
@@ -456,7 +475,7 @@ func (e *Events) Watch(filter EventFilter, options WatchOptions) *Watch[v1.Watch
 	type stream = grpc.ServerStreamingClient[v1.WatchEventsResponse]
 	return newWatch(e.pool, options, func(ctx context.Context, stubs *Stubs, cursor string) (stream, error) {
 		return stubs.Events.WatchEvents(ctx, &v1.WatchEventsRequest{
-			Cursor: cursor, Kinds: filter.Kinds, PathPrefix: filter.PathPrefix,
+			Cursor: cursor, Kinds: filter.Kinds, PathPrefix: filter.PathPrefix, WithMissedViews: filter.WithMissedViews,
 		})
 	})
 }

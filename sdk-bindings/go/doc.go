@@ -15,7 +15,8 @@
 //
 // A call that does not wait for other sessions takes [Options.CallTimeout] at most, or less if its context ends before.
 // A call for a lock, an election or a barrier waits until its context ends. The session then leaves the queue, unless
-// [WaitOptions] say otherwise. A waiting call moves to the next agent within 2 s when its agent stops responding.
+// [WaitOptions] say otherwise. Waiting calls, watches and caches move to the next agent within 2 s when their agent
+// stops responding.
 //
 // Check errors with [errors.Is] and the documented reasons, such as [ErrNameHeld], or with [ErrUnavailable],
 // [ErrConnectionLost], [ErrNotGranted], [ErrOptions] and [context.DeadlineExceeded]. [errors.As] returns the details,

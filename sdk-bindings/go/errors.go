@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
+
+	v1 "github.com/quorate/quorate/sdk-bindings/go/v1"
 )
 
 // Errors that the SDK makes itself. Another one is [context.DeadlineExceeded]; see [DeadlineError].
@@ -27,6 +29,8 @@ var (
 	// ErrSilent: no agent kept the session alive in time. Others may soon get what the session holds. If an agent
 	// answers before that, the session is valid again.
 	ErrSilent = errors.New("no agent could keep the session alive in time")
+	// ErrNotRenewed: a [QuorumLease] was not renewed in time. Its node has lost quorum, or its agent does not answer.
+	ErrNotRenewed = errors.New("the lease on quorum was not renewed in time")
 )
 
 // Reason is a documented reason why an agent refuses a call. It is an error for [errors.Is].
@@ -99,7 +103,9 @@ const (
 	ErrBarrierMismatch Reason = "BARRIER_MISMATCH"
 	// ErrBarrierNotThere: the barrier is empty, or this session has not joined it.
 	ErrBarrierNotThere Reason = "BARRIER_NOT_THERE"
-	// ErrBarrierBroken: this generation of the barrier was broken, and nobody passed. The metadata why has the reason.
+	// ErrBarrierBroken: this generation of the barrier was broken, so nobody passed, or nobody left without an error.
+	// [RefusedError.Metadata] has generation; why: aborted, overdue, departed, late or forgotten; participant, if one
+	// aborted or ended; and missing, a JSON array of the first 8 names.
 	ErrBarrierBroken Reason = "BARRIER_BROKEN"
 	// ErrRequestIDUsed: the request id was already used for a different request. Nothing was changed.
 	ErrRequestIDUsed Reason = "REQUEST_ID_USED"
@@ -257,11 +263,18 @@ type DeadlineError struct {
 	Limit time.Duration
 	// Tried has every endpoint that was tried, with its last error.
 	Tried []Tried
+	// Absent has the participants of a barrier that are known not to have arrived, or not to have left.
+	Absent []*v1.AbsentParticipant
 
+	// text replaces the usual one if agents answer, and the call waited for other sessions.
+	text string
 	outcome
 }
 
 func (e *DeadlineError) Error() string {
+	if e.text != "" {
+		return e.text
+	}
 	return e.callText(fmt.Sprintf("no answer within %v: %v", e.Limit.Round(time.Millisecond), triedList(e.Tried)))
 }
 func (e *DeadlineError) Unwrap() error  { return context.DeadlineExceeded }
@@ -280,7 +293,11 @@ type NotGrantedError struct {
 }
 
 func (e *NotGrantedError) Error() string {
-	return fmt.Sprintf("%s: waited %v, but %s", e.Path, e.Waited.Round(time.Millisecond), e.why)
+	text := fmt.Sprintf("%s: waited %v, but %s", e.Path, e.Waited.Round(time.Millisecond), e.why)
+	if e.late != nil {
+		text += absentClause("missing", e.late.Absent)
+	}
+	return text
 }
 
 // Is tells whether the target is [ErrNotGranted].

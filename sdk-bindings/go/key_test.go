@@ -101,7 +101,7 @@ func TestKeysAreNotPrinted(t *testing.T) {
 	}
 }
 
-// refusing starts an agent at a Unix socket that expects the key "secret", and counts and refuses all calls.
+// refusing starts an agent at a Unix socket that expects the key "secret", and refuses all calls. It counts all but probes.
 func refusing(t *testing.T, code codes.Code, reason Reason) (path string, calls *atomic.Int32) {
 	t.Helper()
 	path, calls = filepath.Join(t.TempDir(), "a #%41"), new(atomic.Int32)
@@ -110,7 +110,9 @@ func refusing(t *testing.T, code codes.Code, reason Reason) (path string, calls 
 		t.Fatal(err)
 	}
 	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
-		calls.Add(1)
+		if !isProbe(stream) {
+			calls.Add(1)
+		}
 		if shown := metadata.ValueFromIncomingContext(stream.Context(), "authorization"); !slices.Equal(shown, []string{"Bearer secret"}) {
 			t.Errorf("the client shows %q", shown)
 		}

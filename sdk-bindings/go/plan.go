@@ -144,6 +144,8 @@ type resume struct {
 	cutOff      time.Time
 	opened      time.Time
 	lastSearch  time.Time
+	// openings is the number of streams that were opened since the last complete batch.
+	openings int
 }
 
 func newResume(endpoints, first int, strict bool, options WatchOptions) resume {
@@ -161,6 +163,14 @@ func (r *resume) step() (turn, error) {
 		return next, &UnavailableError{Tried: r.tried}
 	}
 	return next, nil
+}
+
+// open records that a stream is being opened. It returns whether to probe the agent from the start. That is so only in
+// the first round over the endpoints, so that a slow link still delivers a first batch in the second.
+func (r *resume) open() (isProbed bool) {
+	r.opened = time.Now()
+	r.openings++
+	return r.openings <= r.route.rotation.endpoints
 }
 
 // received records a message, and its cursor if it has one. It returns whether to search for a current agent.
@@ -204,5 +214,6 @@ func (r *resume) ended(one Tried) {
 		r.route.rotation.reset()
 	}
 	r.route.hasFallenBack = false
+	r.stale = r.stale || one.Silent
 	r.tried.note(one)
 }

@@ -56,6 +56,8 @@ type pool struct {
 	options Options
 	key     *currentKey
 	stubs   []*Stubs
+	// probes has the probe of each endpoint.
+	probes []*probe
 	// preferred is the index of the endpoint that answered last.
 	preferred atomic.Int64
 	// stale tells for each endpoint whether its last data was stale.
@@ -65,6 +67,8 @@ type pool struct {
 	// ctx ends when the client is closed. All calls and watches depend on it.
 	ctx  context.Context
 	stop context.CancelFunc
+	// background has the goroutines of probes and quorum leases.
+	background group
 }
 
 func newPool(options Options) (*pool, error) {
@@ -116,6 +120,7 @@ func newPool(options Options) (*pool, error) {
 			Sessions:   v1.NewSessionServiceClient(conn),
 			Values:     v1.NewValueServiceClient(calls),
 		})
+		p.probes = append(p.probes, &probe{pool: p, stubs: p.stubs[len(p.probes)]})
 	}
 	return p, nil
 }
@@ -274,7 +279,7 @@ func waitAt[T any](
 	if hasFallenBack {
 		search = func(ctx context.Context) int { return p.findCurrent(ctx, index, searchTime) }
 	}
-	guarded, done := guard(ctx, p.stubs[index], search)
+	guarded, done := p.probes[index].guard(ctx, search)
 	defer done()
 	answer, err := invoke(guarded, p.stubs[index])
 	if to, ok := context.Cause(guarded).(move); ok && err != nil {
@@ -337,6 +342,7 @@ func (p *pool) close() {
 		// Close fails only if the connection is closed already.
 		_ = stubs.Conn.Close()
 	}
+	p.background.close()
 }
 
 // pause waits, or returns earlier if the context ends.

@@ -301,7 +301,7 @@ func (s *Session) keep(ctx context.Context) {
 		}
 		stubs := s.pool.stubs[next.index]
 		retry.begin()
-		heard, err := s.keepAt(ctx, stubs, pace)
+		heard, err := s.keepAt(ctx, next.index, pace)
 		if heard {
 			rotation.reset()
 		}
@@ -328,12 +328,12 @@ func (s *Session) keep(ctx context.Context) {
 }
 
 // keepAt sends keepalives to one agent until that fails. It returns whether any was answered.
-func (s *Session) keepAt(ctx context.Context, stubs *Stubs, pace time.Duration) (heard bool, err error) {
+func (s *Session) keepAt(ctx context.Context, index int, pace time.Duration) (heard bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var reading sync.WaitGroup
 	defer reading.Wait()
 	defer cancel()
-	stream, err := stubs.Sessions.KeepAlive(ctx)
+	stream, err := s.pool.stubs[index].Sessions.KeepAlive(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -352,7 +352,7 @@ func (s *Session) keepAt(ctx context.Context, stubs *Stubs, pace time.Duration) 
 		sent := now()
 		// If the stream has failed, Recv returns the error.
 		_ = stream.Send(&v1.KeepAliveRequest{Session: s.token})
-		if err := answered(ctx, stubs, answers, pace); err != nil {
+		if err := answered(ctx, s.pool.probes[index], answers, pace); err != nil {
 			return heard, err
 		}
 		heard = true
@@ -368,10 +368,10 @@ func (s *Session) keepAt(ctx context.Context, stubs *Stubs, pace time.Duration) 
 }
 
 // answered waits for the answer to a keepalive, until the limit is over or the agent stops responding.
-func answered(ctx context.Context, stubs *Stubs, answers <-chan error, limit time.Duration) error {
+func answered(ctx context.Context, probe *probe, answers <-chan error, limit time.Duration) error {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	guarded, done := guard(limited, stubs, nil)
+	guarded, done := probe.guard(limited, nil)
 	defer done()
 	select {
 	case err := <-answers:

@@ -33,7 +33,7 @@ func (p *pool) findCurrent(ctx context.Context, stale int, limit time.Duration) 
 			continue
 		}
 		asking.Go(func() {
-			if answer, _ := quorum(ctx, stubs); answer.GetQuorum().GetGranted() && !answer.GetHeader().GetStale() {
+			if answer, _ := probeAgent(ctx, stubs); answer.GetQuorum().GetGranted() && !answer.GetHeader().GetStale() {
 				first.Do(func() { found = index })
 				cancel()
 			}

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
-
-	v1 "github.com/quorate/quorate/sdk-bindings/go/v1"
 )
 
 // grace is how much longer than its context a call may take to leave the queue.
@@ -202,12 +200,8 @@ func isUnanswered(err error) bool {
 
 // answers tells whether any agent responds.
 func (p *pool) answers(ctx context.Context) bool {
-	_, err := call(context.WithoutCancel(ctx), p, grace, kind{}, quorum)
+	_, err := call(context.WithoutCancel(ctx), p, grace, kind{}, probeAgent)
 	return err == nil
-}
-
-func quorum(ctx context.Context, stubs *Stubs) (*v1.GetQuorumResponse, error) {
-	return stubs.Quorum.GetQuorum(ctx, &v1.GetQuorumRequest{})
 }
 
 func notHeld(why string) error {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"iter"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -31,10 +32,11 @@ type WatchOptions struct {
 // Watch is a stream of messages that continues at any agent: a snapshot first, then changes, and bookmarks while
 // nothing changes. Close it.
 //
-// When the stream breaks, ends or is silent for 15 s, the watch continues after its last message, at the next endpoint.
-// The agent then sends a snapshot with a reason: RESUMED means that there is no gap. LAGGED and HISTORY_DROPPED mean
-// that changes are missing, and that the snapshot replaces them. ACCESS_CHANGED replaces the state, too: the client
-// may now see other paths. The watch returns all of these messages.
+// When the stream breaks or ends, the watch continues after its last message, at the next endpoint. It does so within
+// 2 s when its agent stops responding, and after 15 s without a message from an agent that responds otherwise. The next
+// agent sends a snapshot with a reason: RESUMED means that there is no gap. LAGGED and HISTORY_DROPPED mean that
+// changes are missing, and that the snapshot replaces them. ACCESS_CHANGED replaces the state, too: the client may now
+// see other paths. The watch returns all of these messages.
 //
 // A watch of values or names returns a snapshot or a transaction only when all its messages have arrived, and never
 // twice. The last of them has a cursor. The first message of a snapshot has First set.
@@ -59,6 +61,9 @@ type Watch[M any] struct {
 	retry  keyRetry
 	reader *reader[M]
 	search *search
+	// next is the attempt that begins at due. It outlives the context of [Watch.Next], so that short reads make progress.
+	next *turn
+	due  time.Time
 	// ready has the messages of complete batches that the program has not read, and cursor the position before them.
 	ready  []*M
 	cursor string
@@ -80,6 +85,11 @@ type reader[M any] struct {
 	batcher  batcher[M]
 	// silence limits the wait for a message.
 	silence *time.Timer
+	// abort ends the stream, but not the delivery of what was read. isSilent tells whether the probe has done that.
+	abort    context.CancelFunc
+	isSilent atomic.Bool
+	// leaveProbe is nil until the agent is probed.
+	leaveProbe func()
 }
 
 type received[M any] struct {
@@ -116,10 +126,11 @@ func (w *Watch[M]) Endpoint() string {
 }
 
 // Stale tells whether the last message, which may be a bookmark, came from an agent that is cut off or has not joined.
+// It is also true from when the agent stops responding until the next message.
 func (w *Watch[M]) Stale() bool {
 	w.lock.Lock()
 	defer w.lock.Unlock()
-	return w.resume.stale
+	return w.resume.stale || w.reader != nil && w.reader.isSilent.Load()
 }
 
 // Next returns the next message, and waits for it until the context ends. After that, no message is lost: the next call
@@ -166,8 +177,9 @@ func (w *Watch[M]) receive(ctx context.Context) ([]*M, error) {
 	default:
 		next = w.await(ctx, reader)
 	}
-	if ctx.Err() != nil && next.message == nil {
-		return nil, ctx.Err()
+	// The error of a stream comes only once, so it is taken also after the end of the context.
+	if next.err != nil && next.err == ctx.Err() {
+		return nil, next.err
 	}
 	if err := w.take(reader, next); err != nil || next.message == nil {
 		return nil, err
@@ -175,7 +187,22 @@ func (w *Watch[M]) receive(ctx context.Context) ([]*M, error) {
 	w.pool.noteStaleness(reader.index, headerOf(next.message).GetStale())
 	w.lock.Lock()
 	defer w.lock.Unlock()
-	return reader.batcher.add(next.message), nil
+	batch := reader.batcher.add(next.message)
+	if len(batch) > 0 {
+		w.resume.openings = 0
+		w.joinProbe()
+	}
+	return batch, nil
+}
+
+// joinProbe has the open stream, if there is one, end when its agent is silent.
+func (w *Watch[M]) joinProbe() {
+	if reader := w.reader; reader != nil && reader.leaveProbe == nil {
+		reader.leaveProbe = w.pool.probes[reader.index].join(func() {
+			reader.isSilent.Store(true)
+			reader.abort()
+		})
+	}
 }
 
 // await waits for the next message or error of a stream.
@@ -253,16 +280,20 @@ func (w *Watch[M]) finishSearch(ctx context.Context) error {
 // current returns the open stream, or opens one.
 func (w *Watch[M]) current(ctx context.Context) (*reader[M], error) {
 	w.lock.Lock()
-	next := turn{}
+	var left time.Duration
 	if w.reader == nil {
-		var err error
-		if next, err = w.resume.step(); err != nil {
-			w.lock.Unlock()
-			return nil, err
+		if w.next == nil {
+			next, err := w.resume.step()
+			if err != nil {
+				w.lock.Unlock()
+				return nil, err
+			}
+			w.next, w.due = &next, time.Now().Add(next.pause)
 		}
+		left = time.Until(w.due)
 	}
 	w.lock.Unlock()
-	if err := pause(ctx, next.pause); err != nil {
+	if err := pause(ctx, left); err != nil {
 		return nil, err
 	}
 	w.lock.Lock()
@@ -271,9 +302,11 @@ func (w *Watch[M]) current(ctx context.Context) (*reader[M], error) {
 		return nil, ErrClosed
 	}
 	if w.reader == nil {
-		w.resume.opened = time.Now()
 		w.retry.begin()
-		w.reader = w.read(next.index, w.resume.cursor)
+		w.reader, w.next = w.read(w.next.index, w.resume.cursor), nil
+		if w.resume.open() {
+			w.joinProbe()
+		}
 	}
 	return w.reader, nil
 }
@@ -281,7 +314,10 @@ func (w *Watch[M]) current(ctx context.Context) (*reader[M], error) {
 // read starts to read a stream, a few messages ahead.
 func (w *Watch[M]) read(index int, cursor string) *reader[M] {
 	ctx, stop := context.WithCancel(attemptContext(w.ctx, &w.resume.route))
-	reader := &reader[M]{index: index, messages: make(chan received[M], ahead), stop: stop, silence: time.NewTimer(idle)}
+	streaming, abort := context.WithCancel(ctx)
+	reader := &reader[M]{
+		index: index, messages: make(chan received[M], ahead), stop: stop, silence: time.NewTimer(idle), abort: abort,
+	}
 	tell := func(next received[M]) bool {
 		select {
 		case reader.messages <- next:
@@ -291,12 +327,15 @@ func (w *Watch[M]) read(index int, cursor string) *reader[M] {
 		}
 	}
 	reader.reading.Go(func() {
-		stream, err := w.open(ctx, w.pool.stubs[index], cursor)
+		stream, err := w.open(streaming, w.pool.stubs[index], cursor)
 		for err == nil {
 			var message *M
 			if message, err = stream.Recv(); err == nil && !tell(received[M]{message: message}) {
 				return
 			}
+		}
+		if reader.isSilent.Load() {
+			err = ErrSilent
 		}
 		tell(received[M]{err: err})
 	})
@@ -325,6 +364,7 @@ func (w *Watch[M]) take(from *reader[M], next received[M]) error {
 	w.pool.options.Logger.Debug("watch interrupted, trying the next agent", "endpoint", endpoint, "error", next.err)
 	switch {
 	case errors.Is(next.err, ErrSilent):
+		w.pool.avoid(from.index)
 		w.resume.ended(Tried{Endpoint: endpoint, What: "silent", Silent: true})
 	case errors.Is(next.err, io.EOF):
 		w.resume.ended(Tried{Endpoint: endpoint, What: "the stream was ended"})
@@ -340,6 +380,9 @@ func (w *Watch[M]) take(from *reader[M], next received[M]) error {
 
 func (w *Watch[M]) drop() {
 	if w.reader != nil {
+		if w.reader.leaveProbe != nil {
+			w.reader.leaveProbe()
+		}
 		w.reader.stop()
 		w.reader.reading.Wait()
 		w.reader = nil

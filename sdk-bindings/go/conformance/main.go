@@ -32,9 +32,9 @@ type step struct {
 	Try, Shared, Double, Local                                                   bool
 	Size                                                                         int
 	Rounds                                                                       int
-	Limit, Least, Level                                                          uint32
+	Limit, Level                                                                 uint32
 	Generation                                                                   uint64
-	Count                                                                        *uint32
+	Count, Least, Most                                                           *uint32
 	Revision                                                                     *uint64
 	Members, Put                                                                 map[string]string
 	Revisions                                                                    map[string]uint64
@@ -48,13 +48,16 @@ type step struct {
 	ReleaseNow                                                                   bool    `json:"release_now"`
 	RequireQuorum                                                                bool    `json:"require_quorum"`
 
+	Quorum        string
 	Cache, Start  string
 	All, Exact    bool
 	Lease         uint64
-	EndBefore     string `json:"end_before"`
-	AtRevision    uint64 `json:"at_revision"`
-	AfterRevision uint64 `json:"after_revision"`
-	WithPrevious  bool   `json:"with_previous"`
+	EndBefore     string  `json:"end_before"`
+	AtRevision    uint64  `json:"at_revision"`
+	AfterRevision uint64  `json:"after_revision"`
+	WithPrevious  bool    `json:"with_previous"`
+	RankOnly      bool    `json:"rank_only"`
+	LastCall      seconds `json:"last_call"`
 }
 
 type seconds float64
@@ -82,12 +85,6 @@ type result map[string]any
 // at is a path of a session.
 type at struct{ session, path string }
 
-// barrier is a barrier of the scenario, with its settings.
-type barrier struct {
-	plan    string
-	barrier *quorate.Barrier
-}
-
 // driver has the objects of the scenario, by the names that the scenario gave them.
 type driver struct {
 	lock      sync.Mutex
@@ -99,6 +96,7 @@ type driver struct {
 	watches   map[string]watch
 	caches    map[string]cache
 	programs  map[string]*participant
+	quorums   map[string]*quorate.QuorumLease
 }
 
 // watch is a watch of any kind.
@@ -119,6 +117,7 @@ func main() {
 		watches:   map[string]watch{},
 		caches:    map[string]cache{},
 		programs:  map[string]*participant{},
+		quorums:   map[string]*quorate.QuorumLease{},
 	}
 	var writing sync.Mutex
 	lines := bufio.NewReader(os.Stdin)
@@ -208,6 +207,7 @@ func (d *driver) do(s step) (result, error) {
 	key := at{s.Session, s.Path}
 	client, session := found(d, d.clients, s.Client), found(d, d.sessions, s.Session)
 	waiting := quorate.WaitOptions{KeepPlace: s.KeepPlace}
+	entering := quorate.EnterOptions{WaitOptions: waiting, Participant: s.Participant, Generation: s.Generation}
 	switch s.Op {
 	case "connect":
 		made, err := quorate.Connect(quorate.Options{
@@ -252,6 +252,21 @@ func (d *driver) do(s step) (result, error) {
 	case "quorum":
 		answer, err := client.Quorum.Get(ctx)
 		return result{"has": answer.GetQuorum().GetGranted(), "epoch": answer.GetQuorum().GetEpoch()}, err
+	case "await_quorum":
+		lease, err := client.AwaitQuorum(ctx)
+		if err != nil {
+			return nil, err
+		}
+		put(d, d.quorums, s.Quorum, lease)
+		return result{"epoch": lease.Epoch()}, nil
+	case "has_quorum":
+		return result{"valid": found(d, d.quorums, s.Quorum).IsValid()}, nil
+	case "quorum_lost":
+		_ = found(d, d.quorums, s.Quorum).WaitLost(ctx, 0)
+		return result{}, ctx.Err()
+	case "close_quorum":
+		found(d, d.quorums, s.Quorum).Close()
+		return result{}, nil
 	case "open_session":
 		options := quorate.SessionOptions{TTL: s.TTL.span(), Label: s.Label, Group: s.Group}
 		return d.opened(s)(client.OpenSession(ctx, options))
@@ -330,9 +345,15 @@ func (d *driver) do(s step) (result, error) {
 	case "end_reservation":
 		return result{}, client.EndReservation(ctx, s.Path)
 	case "enter":
-		options := quorate.EnterOptions{WaitOptions: waiting, Participant: s.Participant, Generation: s.Generation}
-		generation, err := d.barrierOf(session, key, s).EnterAs(ctx, options)
+		generation, err := d.barrierOf(session, key, s).EnterAs(ctx, entering)
 		return result{"generation": generation}, err
+	case "meet":
+		options := quorate.MeetOptions{EnterOptions: entering, RankOnly: s.RankOnly}
+		met, err := d.barrierOf(session, key, s).MeetWith(ctx, s.value(), options)
+		return meetingShown(met), err
+	case "leave_with_result":
+		left, err := d.barrierOf(session, key, s).LeaveWithResult(ctx)
+		return result{"generation": left.Generation, "absent": absentShown(left.Absent)}, err
 	case "leave":
 		generation, err := d.barrierOf(session, key, s).Leave(ctx)
 		return result{"generation": generation}, err
@@ -386,31 +407,6 @@ func (d *driver) lockOf(session *quorate.Session, key at, s step) *quorate.Lock 
 
 func (d *driver) electionOf(session *quorate.Session, key at, s step) *quorate.Election {
 	return kept(d, d.elections, key, func() *quorate.Election { return session.Election(s.Path, []byte(s.Value)) })
-}
-
-func (d *driver) barrierOf(session *quorate.Session, key at, s step) *quorate.Barrier {
-	departures := map[string]v1.DeparturePolicy{"wait": quorate.Wait, "shrink": quorate.Shrink}
-	plan := quorate.BarrierPlan{
-		Double: s.Double, Departure: departures[s.Departure], Deadline: s.Deadline.span(), StaysOpen: s.StaysOpen,
-	}
-	given, rest := "", fmt.Sprint(plan)
-	switch {
-	case s.Count != nil:
-		plan.Parties = quorate.Count(*s.Count)
-		given = fmt.Sprint("count ", *s.Count, rest)
-	case s.Members != nil:
-		plan.Parties = quorate.Members(s.Members)
-		given = fmt.Sprint("members ", s.Members, rest)
-	case s.Group != "":
-		plan.Parties = quorate.Group(s.Group, max(s.Least, 1))
-		given = fmt.Sprint("group ", s.Group, s.Least, rest)
-	}
-	known := found(d, d.barriers, key)
-	if known.barrier == nil || given != "" && given != known.plan {
-		known = barrier{given, session.Barrier(s.Path, plan)}
-		put(d, d.barriers, key, known)
-	}
-	return known.barrier
 }
 
 func watchOf(client *quorate.Client, s step) (watch, error) {

@@ -278,6 +278,62 @@ func TestBarriers(t *testing.T) {
 	check(t, errors.As(err, &refused) && refused.Metadata["why"] == "aborted", err)
 }
 
+func TestARendezvousHasResultsAndNamesTheAbsent(t *testing.T) {
+	ctx, client := connected(t)
+	plan := quorate.BarrierPlan{Parties: quorate.Rendezvous(1, 2, time.Minute), Double: true}
+	two := open(ctx, t, client, quorate.SessionOptions{})
+	gate, other := open(ctx, t, client, quorate.SessionOptions{}).Barrier("go/meeting", plan), two.Barrier("go/meeting", plan)
+	meet := func() (mine, theirs quorate.BarrierResult) {
+		ended := make(chan error)
+		go func() {
+			var err error
+			theirs, err = other.MeetWith(ctx, []byte("2"), quorate.MeetOptions{Participant: "two", RankOnly: true})
+			ended <- err
+		}()
+		mine, err := gate.Meet(ctx, []byte("1"))
+		must(t, errors.Join(err, <-ended))
+		return mine, theirs
+	}
+	mine, theirs := meet()
+	check(t, string(mine.Values[mine.Rank]) == "1" && string(mine.Values[theirs.Rank]) == "2", mine, theirs)
+	check(t, mine.Size == 2 && mine.Token == theirs.Token && len(theirs.Values) == 0, mine, theirs)
+	_, err := gate.Leave(withTimeout(t, ctx, 500*time.Millisecond))
+	is(t, err, context.DeadlineExceeded)
+	check(t, strings.HasSuffix(err.Error(), "still inside: two") && !quorate.OutcomeUnknown(err), err)
+	for _, one := range []*quorate.Barrier{other, gate} {
+		_, err = one.Leave(ctx)
+		must(t, err)
+	}
+	_, err = gate.Meet(withTimeout(t, ctx, 500*time.Millisecond), nil)
+	is(t, err, quorate.ErrNotGranted)
+	check(t, strings.HasSuffix(err.Error(), "missing: two"), err)
+	next, _ := meet()
+	check(t, next.Token.Compare(mine.Token) > 0, next, mine)
+	must(t, two.Close(ctx))
+	left, err := gate.LeaveWithResult(ctx)
+	check(t, err == nil && len(left.Absent) == 1 && left.Absent[0].GetName() == "two", left, err)
+}
+
+func TestALeaveThatTimedOutEndsWithItsGeneration(t *testing.T) {
+	ctx, client := connected(t)
+	plan := quorate.BarrierPlan{Parties: quorate.Count(2), Double: true}
+	gate := open(ctx, t, client, quorate.SessionOptions{}).Barrier("go/again", plan)
+	other := open(ctx, t, client, quorate.SessionOptions{}).Barrier("go/again", plan)
+	for range 2 {
+		entered := make(chan error)
+		go func() {
+			_, err := other.Enter(ctx)
+			entered <- err
+		}()
+		_, err := gate.Enter(ctx)
+		must(t, errors.Join(err, <-entered))
+		_, err = gate.Leave(withTimeout(t, ctx, 500*time.Millisecond))
+		is(t, err, context.DeadlineExceeded)
+		_, err = other.Leave(ctx)
+		must(t, err)
+	}
+}
+
 func TestNames(t *testing.T) {
 	ctx, client := connected(t)
 	session := open(ctx, t, client, quorate.SessionOptions{})

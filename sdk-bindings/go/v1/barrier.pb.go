@@ -24,17 +24,17 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Policy for a participant that leaves before all have arrived.
+// Policy for a participant whose session ends while it waits, or while it is inside a double barrier.
 type DeparturePolicy int32
 
 const (
 	// The same as DEPARTURE_POLICY_ABORT.
 	DeparturePolicy_DEPARTURE_POLICY_UNSPECIFIED DeparturePolicy = 0
-	// The generation is broken, and nobody passes.
+	// The generation is broken: nobody passes, or nobody leaves without an error.
 	DeparturePolicy_DEPARTURE_POLICY_ABORT DeparturePolicy = 1
-	// The barrier waits for another participant in its place.
+	// The barrier waits for another participant in its place. One that was inside counts as having left.
 	DeparturePolicy_DEPARTURE_POLICY_WAIT DeparturePolicy = 2
-	// The barrier waits for one participant fewer.
+	// The barrier waits for one participant fewer. One that was inside counts as having left.
 	DeparturePolicy_DEPARTURE_POLICY_SHRINK DeparturePolicy = 3
 )
 
@@ -81,6 +81,67 @@ func (DeparturePolicy) EnumDescriptor() ([]byte, []int) {
 	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{0}
 }
 
+// Reason why a participant is missing.
+type AbsenceReason int32
+
+const (
+	// Never sent.
+	AbsenceReason_ABSENCE_REASON_UNSPECIFIED AbsenceReason = 0
+	// It has not arrived, or has not asked to leave.
+	AbsenceReason_ABSENCE_REASON_LATE AbsenceReason = 1
+	// Its session expired or was ended by an operator, or its node left the view.
+	AbsenceReason_ABSENCE_REASON_DIED AbsenceReason = 2
+	// It closed its session, or ended its call.
+	AbsenceReason_ABSENCE_REASON_LEFT AbsenceReason = 3
+	// It aborted the generation.
+	AbsenceReason_ABSENCE_REASON_ABORTED AbsenceReason = 4
+)
+
+// Enum value maps for AbsenceReason.
+var (
+	AbsenceReason_name = map[int32]string{
+		0: "ABSENCE_REASON_UNSPECIFIED",
+		1: "ABSENCE_REASON_LATE",
+		2: "ABSENCE_REASON_DIED",
+		3: "ABSENCE_REASON_LEFT",
+		4: "ABSENCE_REASON_ABORTED",
+	}
+	AbsenceReason_value = map[string]int32{
+		"ABSENCE_REASON_UNSPECIFIED": 0,
+		"ABSENCE_REASON_LATE":        1,
+		"ABSENCE_REASON_DIED":        2,
+		"ABSENCE_REASON_LEFT":        3,
+		"ABSENCE_REASON_ABORTED":     4,
+	}
+)
+
+func (x AbsenceReason) Enum() *AbsenceReason {
+	p := new(AbsenceReason)
+	*p = x
+	return p
+}
+
+func (x AbsenceReason) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (AbsenceReason) Descriptor() protoreflect.EnumDescriptor {
+	return file_quorate_v1_barrier_proto_enumTypes[1].Descriptor()
+}
+
+func (AbsenceReason) Type() protoreflect.EnumType {
+	return &file_quorate_v1_barrier_proto_enumTypes[1]
+}
+
+func (x AbsenceReason) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use AbsenceReason.Descriptor instead.
+func (AbsenceReason) EnumDescriptor() ([]byte, []int) {
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{1}
+}
+
 // Settings of a barrier. All participants must give the same settings.
 type BarrierPlan struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -91,12 +152,14 @@ type BarrierPlan struct {
 	//	*BarrierPlan_Count
 	//	*BarrierPlan_Members
 	//	*BarrierPlan_Group
+	//	*BarrierPlan_Rendezvous
 	Parties isBarrierPlan_Parties `protobuf_oneof:"parties"`
 	// True if the participants also wait for each other when they leave.
 	IsDouble bool `protobuf:"varint,4,opt,name=is_double,json=isDouble,proto3" json:"is_double,omitempty"`
-	// Policy for a participant that leaves before all have arrived.
+	// Policy for a participant whose session ends while it waits, or while it is inside. A rendezvous ignores it, and goes on.
 	Departure DeparturePolicy `protobuf:"varint,5,opt,name=departure,proto3,enum=quorate.v1.DeparturePolicy" json:"departure,omitempty"`
-	// Maximum duration of a generation, from the first arrival to the last; unlimited if unset.
+	// Maximum duration of a generation, from the first arrival to the last; unlimited if unset. After it, the generation is
+	// broken, unless it is a rendezvous that can go on without the late.
 	Deadline *durationpb.Duration `protobuf:"bytes,6,opt,name=deadline,proto3" json:"deadline,omitempty"`
 	// True if the barrier stays open after all participants have arrived. Sessions that enter later pass at once, until
 	// AbortBarrier closes the barrier or a majority of the voters restarts. Not allowed with `is_double`.
@@ -169,6 +232,15 @@ func (x *BarrierPlan) GetGroup() *GroupParties {
 	return nil
 }
 
+func (x *BarrierPlan) GetRendezvous() *RendezvousParties {
+	if x != nil {
+		if x, ok := x.Parties.(*BarrierPlan_Rendezvous); ok {
+			return x.Rendezvous
+		}
+	}
+	return nil
+}
+
 func (x *BarrierPlan) GetIsDouble() bool {
 	if x != nil {
 		return x.IsDouble
@@ -202,13 +274,13 @@ type isBarrierPlan_Parties interface {
 }
 
 type BarrierPlan_Count struct {
-	// This number of sessions, 1 or more.
+	// This number of participants, 1 or more. Further ones wait for the next generation.
 	Count uint32 `protobuf:"varint,1,opt,name=count,proto3,oneof"`
 }
 
 type BarrierPlan_Members struct {
 	// One session through each member that has these labels. The members are those of the view when the first
-	// participant arrives.
+	// participant arrives. Labels that no member has are refused.
 	Members *MemberParties `protobuf:"bytes,2,opt,name=members,proto3,oneof"`
 }
 
@@ -217,11 +289,18 @@ type BarrierPlan_Group struct {
 	Group *GroupParties `protobuf:"bytes,3,opt,name=group,proto3,oneof"`
 }
 
+type BarrierPlan_Rendezvous struct {
+	// A number of sessions that may change from generation to generation.
+	Rendezvous *RendezvousParties `protobuf:"bytes,8,opt,name=rendezvous,proto3,oneof"`
+}
+
 func (*BarrierPlan_Count) isBarrierPlan_Parties() {}
 
 func (*BarrierPlan_Members) isBarrierPlan_Parties() {}
 
 func (*BarrierPlan_Group) isBarrierPlan_Parties() {}
+
+func (*BarrierPlan_Rendezvous) isBarrierPlan_Parties() {}
 
 // Members of the view that a barrier waits for.
 type MemberParties struct {
@@ -274,7 +353,7 @@ type GroupParties struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the group: at most 128 bytes.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Minimum number of sessions in the group.
+	// Minimum number of participants, with every departure policy.
 	Least         uint32 `protobuf:"varint,2,opt,name=least,proto3" json:"least,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -324,6 +403,72 @@ func (x *GroupParties) GetLeast() uint32 {
 	return 0
 }
 
+// A rendezvous. Each generation waits for the participants of the last one whose sessions live, and takes in newcomers.
+// At the deadline of the plan it goes on without the late, if `least` and more than half of those participants are there.
+type RendezvousParties struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Minimum number of participants, 1 or more.
+	Least uint32 `protobuf:"varint,1,opt,name=least,proto3" json:"least,omitempty"`
+	// Maximum number of participants, at least `least`. Further ones wait as spares until a place is free.
+	Most uint32 `protobuf:"varint,2,opt,name=most,proto3" json:"most,omitempty"`
+	// Time to wait for further arrivals, from the moment when `least` are there; none if unset. It applies to the first
+	// generation, and after the loss of a participant.
+	LastCall      *durationpb.Duration `protobuf:"bytes,3,opt,name=last_call,json=lastCall,proto3" json:"last_call,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RendezvousParties) Reset() {
+	*x = RendezvousParties{}
+	mi := &file_quorate_v1_barrier_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RendezvousParties) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RendezvousParties) ProtoMessage() {}
+
+func (x *RendezvousParties) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_barrier_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RendezvousParties.ProtoReflect.Descriptor instead.
+func (*RendezvousParties) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *RendezvousParties) GetLeast() uint32 {
+	if x != nil {
+		return x.Least
+	}
+	return 0
+}
+
+func (x *RendezvousParties) GetMost() uint32 {
+	if x != nil {
+		return x.Most
+	}
+	return 0
+}
+
+func (x *RendezvousParties) GetLastCall() *durationpb.Duration {
+	if x != nil {
+		return x.LastCall
+	}
+	return nil
+}
+
 // State of a barrier.
 type Barrier struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -352,14 +497,16 @@ type Barrier struct {
 	// Number of sessions that have arrived.
 	ArrivedCount uint32 `protobuf:"varint,12,opt,name=arrived_count,json=arrivedCount,proto3" json:"arrived_count,omitempty"`
 	// Number of sessions that are waiting to leave.
-	LeavingCount  uint32 `protobuf:"varint,13,opt,name=leaving_count,json=leavingCount,proto3" json:"leaving_count,omitempty"`
+	LeavingCount uint32 `protobuf:"varint,13,opt,name=leaving_count,json=leavingCount,proto3" json:"leaving_count,omitempty"`
+	// Participants that are known to be missing, with the reasons: at most 1,000.
+	Absent        []*AbsentParticipant `protobuf:"bytes,14,rep,name=absent,proto3" json:"absent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Barrier) Reset() {
 	*x = Barrier{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[3]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -371,7 +518,7 @@ func (x *Barrier) String() string {
 func (*Barrier) ProtoMessage() {}
 
 func (x *Barrier) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[3]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -384,7 +531,7 @@ func (x *Barrier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Barrier.ProtoReflect.Descriptor instead.
 func (*Barrier) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{3}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Barrier) GetPath() string {
@@ -478,6 +625,252 @@ func (x *Barrier) GetLeavingCount() uint32 {
 	return 0
 }
 
+func (x *Barrier) GetAbsent() []*AbsentParticipant {
+	if x != nil {
+		return x.Absent
+	}
+	return nil
+}
+
+// Result of a generation that was passed. Only `rank` differs among its participants.
+type BarrierResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Fencing token: higher than that of every earlier generation, also after a restart of all agents.
+	Token *Token `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	// Rank of the caller, from 0 to `size` - 1. A participant of the previous generation keeps its rank if that is below
+	// `size`. Unset if the caller was no participant, as at a barrier that was open already.
+	Rank *uint32 `protobuf:"varint,2,opt,name=rank,proto3,oneof" json:"rank,omitempty"`
+	// Number of participants.
+	Size uint32 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	// The participants in the order of their ranks; empty without `with_participants`.
+	Participants []*BarrierParticipant `protobuf:"bytes,4,rep,name=participants,proto3" json:"participants,omitempty"`
+	// Those that were expected, or took part in the previous generation, and are not in this one: at most 16, or 1,000
+	// with `with_participants`.
+	Absent []*AbsentParticipant `protobuf:"bytes,5,rep,name=absent,proto3" json:"absent,omitempty"`
+	// Number of such participants.
+	AbsentTotal   uint32 `protobuf:"varint,6,opt,name=absent_total,json=absentTotal,proto3" json:"absent_total,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BarrierResult) Reset() {
+	*x = BarrierResult{}
+	mi := &file_quorate_v1_barrier_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BarrierResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BarrierResult) ProtoMessage() {}
+
+func (x *BarrierResult) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_barrier_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BarrierResult.ProtoReflect.Descriptor instead.
+func (*BarrierResult) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *BarrierResult) GetToken() *Token {
+	if x != nil {
+		return x.Token
+	}
+	return nil
+}
+
+func (x *BarrierResult) GetRank() uint32 {
+	if x != nil && x.Rank != nil {
+		return *x.Rank
+	}
+	return 0
+}
+
+func (x *BarrierResult) GetSize() uint32 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *BarrierResult) GetParticipants() []*BarrierParticipant {
+	if x != nil {
+		return x.Participants
+	}
+	return nil
+}
+
+func (x *BarrierResult) GetAbsent() []*AbsentParticipant {
+	if x != nil {
+		return x.Absent
+	}
+	return nil
+}
+
+func (x *BarrierResult) GetAbsentTotal() uint32 {
+	if x != nil {
+		return x.AbsentTotal
+	}
+	return 0
+}
+
+// A participant of a generation.
+type BarrierParticipant struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name that it gave as `participant`; empty for none.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Public id of its session.
+	SessionId string `protobuf:"bytes,2,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
+	// Name of the node through which it arrived.
+	NodeName string `protobuf:"bytes,3,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
+	// Value that it gave.
+	Value         []byte `protobuf:"bytes,4,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BarrierParticipant) Reset() {
+	*x = BarrierParticipant{}
+	mi := &file_quorate_v1_barrier_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BarrierParticipant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BarrierParticipant) ProtoMessage() {}
+
+func (x *BarrierParticipant) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_barrier_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BarrierParticipant.ProtoReflect.Descriptor instead.
+func (*BarrierParticipant) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *BarrierParticipant) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *BarrierParticipant) GetSessionId() string {
+	if x != nil {
+		return x.SessionId
+	}
+	return ""
+}
+
+func (x *BarrierParticipant) GetNodeName() string {
+	if x != nil {
+		return x.NodeName
+	}
+	return ""
+}
+
+func (x *BarrierParticipant) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+// A participant that is missing. Each text is empty if it is unknown.
+type AbsentParticipant struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name that it gave as `participant`.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Public id of its session.
+	SessionId string `protobuf:"bytes,2,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
+	// Name of its node.
+	NodeName string `protobuf:"bytes,3,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
+	// Why it is missing.
+	Reason        AbsenceReason `protobuf:"varint,4,opt,name=reason,proto3,enum=quorate.v1.AbsenceReason" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AbsentParticipant) Reset() {
+	*x = AbsentParticipant{}
+	mi := &file_quorate_v1_barrier_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AbsentParticipant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AbsentParticipant) ProtoMessage() {}
+
+func (x *AbsentParticipant) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_barrier_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AbsentParticipant.ProtoReflect.Descriptor instead.
+func (*AbsentParticipant) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *AbsentParticipant) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AbsentParticipant) GetSessionId() string {
+	if x != nil {
+		return x.SessionId
+	}
+	return ""
+}
+
+func (x *AbsentParticipant) GetNodeName() string {
+	if x != nil {
+		return x.NodeName
+	}
+	return ""
+}
+
+func (x *AbsentParticipant) GetReason() AbsenceReason {
+	if x != nil {
+		return x.Reason
+	}
+	return AbsenceReason_ABSENCE_REASON_UNSPECIFIED
+}
+
 // Result of a past generation.
 type PastGeneration struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -486,14 +879,16 @@ type PastGeneration struct {
 	// True if its participants passed.
 	Released bool `protobuf:"varint,2,opt,name=released,proto3" json:"released,omitempty"`
 	// Human-readable reason why the generation was broken; empty if it was not.
-	Broken        string `protobuf:"bytes,3,opt,name=broken,proto3" json:"broken,omitempty"`
+	Broken string `protobuf:"bytes,3,opt,name=broken,proto3" json:"broken,omitempty"`
+	// For a generation that was broken: the first 16 participants that were missing.
+	Absent        []*AbsentParticipant `protobuf:"bytes,4,rep,name=absent,proto3" json:"absent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PastGeneration) Reset() {
 	*x = PastGeneration{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[4]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -505,7 +900,7 @@ func (x *PastGeneration) String() string {
 func (*PastGeneration) ProtoMessage() {}
 
 func (x *PastGeneration) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[4]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -518,7 +913,7 @@ func (x *PastGeneration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastGeneration.ProtoReflect.Descriptor instead.
 func (*PastGeneration) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{4}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PastGeneration) GetGeneration() uint64 {
@@ -542,6 +937,13 @@ func (x *PastGeneration) GetBroken() string {
 	return ""
 }
 
+func (x *PastGeneration) GetAbsent() []*AbsentParticipant {
+	if x != nil {
+		return x.Absent
+	}
+	return nil
+}
+
 // Request message for EnterBarrier.
 type EnterBarrierRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -552,22 +954,27 @@ type EnterBarrierRequest struct {
 	// Settings of the barrier.
 	Plan *BarrierPlan `protobuf:"bytes,3,opt,name=plan,proto3" json:"plan,omitempty"`
 	// Idempotency key: at most 128 bytes. Retry with the same key. Without a key, a retry may enter the next generation
-	// if all participants have arrived in the meantime.
+	// if all participants have arrived in the meantime. Without a session and a name, the key identifies the caller: use
+	// one that no other call uses, such as a UUID.
 	RequestId string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Name of the caller that outlives its session, such as "worker-3": at most 128 bytes, unique among the participants;
 	// empty for none. A session with the same name takes over the place of the earlier one, also inside a double barrier.
 	// So a restarted worker does not break the barrier, and is not counted twice.
 	Participant string `protobuf:"bytes,5,opt,name=participant,proto3" json:"participant,omitempty"`
 	// Generation to pass: one more than the last generation that the caller passed. If that generation has already been
-	// released, the call returns at once. 0 means the current generation.
-	Generation    uint64 `protobuf:"varint,6,opt,name=generation,proto3" json:"generation,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// released, the call returns at once. If it was broken, it is tried again. 0 means the current generation.
+	Generation uint64 `protobuf:"varint,6,opt,name=generation,proto3" json:"generation,omitempty"`
+	// Data for the other participants: at most 64 KiB, and 1 MiB for all that wait.
+	Value []byte `protobuf:"bytes,7,opt,name=value,proto3" json:"value,omitempty"`
+	// True to get all participants and their values in the result.
+	WithParticipants bool `protobuf:"varint,8,opt,name=with_participants,json=withParticipants,proto3" json:"with_participants,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *EnterBarrierRequest) Reset() {
 	*x = EnterBarrierRequest{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[5]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -579,7 +986,7 @@ func (x *EnterBarrierRequest) String() string {
 func (*EnterBarrierRequest) ProtoMessage() {}
 
 func (x *EnterBarrierRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[5]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -592,7 +999,7 @@ func (x *EnterBarrierRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnterBarrierRequest.ProtoReflect.Descriptor instead.
 func (*EnterBarrierRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{5}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *EnterBarrierRequest) GetSession() string {
@@ -637,20 +1044,36 @@ func (x *EnterBarrierRequest) GetGeneration() uint64 {
 	return 0
 }
 
+func (x *EnterBarrierRequest) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+func (x *EnterBarrierRequest) GetWithParticipants() bool {
+	if x != nil {
+		return x.WithParticipants
+	}
+	return false
+}
+
 // Response message for EnterBarrier.
 type EnterBarrierResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Cluster state that this response reflects.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// Number of the generation that the caller passed.
-	Generation    uint64 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
+	Generation uint64 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
+	// Result of the generation. It may be unset while a member runs 0.4.0, and for a generation that passed long ago.
+	Result        *BarrierResult `protobuf:"bytes,3,opt,name=result,proto3" json:"result,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *EnterBarrierResponse) Reset() {
 	*x = EnterBarrierResponse{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[6]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -662,7 +1085,7 @@ func (x *EnterBarrierResponse) String() string {
 func (*EnterBarrierResponse) ProtoMessage() {}
 
 func (x *EnterBarrierResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[6]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -675,7 +1098,7 @@ func (x *EnterBarrierResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnterBarrierResponse.ProtoReflect.Descriptor instead.
 func (*EnterBarrierResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{6}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *EnterBarrierResponse) GetHeader() *ResponseHeader {
@@ -692,6 +1115,13 @@ func (x *EnterBarrierResponse) GetGeneration() uint64 {
 	return 0
 }
 
+func (x *EnterBarrierResponse) GetResult() *BarrierResult {
+	if x != nil {
+		return x.Result
+	}
+	return nil
+}
+
 // Request message for AwaitBarrier.
 type AwaitBarrierRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -705,7 +1135,7 @@ type AwaitBarrierRequest struct {
 
 func (x *AwaitBarrierRequest) Reset() {
 	*x = AwaitBarrierRequest{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[7]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -717,7 +1147,7 @@ func (x *AwaitBarrierRequest) String() string {
 func (*AwaitBarrierRequest) ProtoMessage() {}
 
 func (x *AwaitBarrierRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[7]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -730,7 +1160,7 @@ func (x *AwaitBarrierRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitBarrierRequest.ProtoReflect.Descriptor instead.
 func (*AwaitBarrierRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{7}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AwaitBarrierRequest) GetEnter() *EnterBarrierRequest {
@@ -765,7 +1195,7 @@ type AwaitBarrierResponse struct {
 
 func (x *AwaitBarrierResponse) Reset() {
 	*x = AwaitBarrierResponse{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[8]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -777,7 +1207,7 @@ func (x *AwaitBarrierResponse) String() string {
 func (*AwaitBarrierResponse) ProtoMessage() {}
 
 func (x *AwaitBarrierResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[8]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -790,7 +1220,7 @@ func (x *AwaitBarrierResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitBarrierResponse.ProtoReflect.Descriptor instead.
 func (*AwaitBarrierResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{8}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AwaitBarrierResponse) GetHeader() *ResponseHeader {
@@ -847,14 +1277,16 @@ func (*AwaitBarrierResponse_Passed) isAwaitBarrierResponse_Message() {}
 type BarrierPassed struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Number of the generation that the caller passed.
-	Generation    uint64 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`
+	Generation uint64 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`
+	// Result of the generation, as in EnterBarrierResponse.
+	Result        *BarrierResult `protobuf:"bytes,2,opt,name=result,proto3" json:"result,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BarrierPassed) Reset() {
 	*x = BarrierPassed{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[9]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -866,7 +1298,7 @@ func (x *BarrierPassed) String() string {
 func (*BarrierPassed) ProtoMessage() {}
 
 func (x *BarrierPassed) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[9]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -879,7 +1311,7 @@ func (x *BarrierPassed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BarrierPassed.ProtoReflect.Descriptor instead.
 func (*BarrierPassed) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{9}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *BarrierPassed) GetGeneration() uint64 {
@@ -887,6 +1319,13 @@ func (x *BarrierPassed) GetGeneration() uint64 {
 		return x.Generation
 	}
 	return 0
+}
+
+func (x *BarrierPassed) GetResult() *BarrierResult {
+	if x != nil {
+		return x.Result
+	}
+	return nil
 }
 
 // Request message for LeaveBarrier.
@@ -904,7 +1343,7 @@ type LeaveBarrierRequest struct {
 
 func (x *LeaveBarrierRequest) Reset() {
 	*x = LeaveBarrierRequest{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[10]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -916,7 +1355,7 @@ func (x *LeaveBarrierRequest) String() string {
 func (*LeaveBarrierRequest) ProtoMessage() {}
 
 func (x *LeaveBarrierRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[10]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -929,7 +1368,7 @@ func (x *LeaveBarrierRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveBarrierRequest.ProtoReflect.Descriptor instead.
 func (*LeaveBarrierRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{10}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *LeaveBarrierRequest) GetSession() string {
@@ -959,14 +1398,16 @@ type LeaveBarrierResponse struct {
 	// Cluster state that this response reflects.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// Number of the generation that the caller left.
-	Generation    uint64 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
+	Generation uint64 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
+	// The first 16 participants whose sessions ended inside. For a caller that gave up its place: those that were missing.
+	Absent        []*AbsentParticipant `protobuf:"bytes,3,rep,name=absent,proto3" json:"absent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LeaveBarrierResponse) Reset() {
 	*x = LeaveBarrierResponse{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[11]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -978,7 +1419,7 @@ func (x *LeaveBarrierResponse) String() string {
 func (*LeaveBarrierResponse) ProtoMessage() {}
 
 func (x *LeaveBarrierResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[11]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -991,7 +1432,7 @@ func (x *LeaveBarrierResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveBarrierResponse.ProtoReflect.Descriptor instead.
 func (*LeaveBarrierResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{11}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *LeaveBarrierResponse) GetHeader() *ResponseHeader {
@@ -1006,6 +1447,13 @@ func (x *LeaveBarrierResponse) GetGeneration() uint64 {
 		return x.Generation
 	}
 	return 0
+}
+
+func (x *LeaveBarrierResponse) GetAbsent() []*AbsentParticipant {
+	if x != nil {
+		return x.Absent
+	}
+	return nil
 }
 
 // Request message for GetBarrier.
@@ -1023,7 +1471,7 @@ type GetBarrierRequest struct {
 
 func (x *GetBarrierRequest) Reset() {
 	*x = GetBarrierRequest{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[12]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1035,7 +1483,7 @@ func (x *GetBarrierRequest) String() string {
 func (*GetBarrierRequest) ProtoMessage() {}
 
 func (x *GetBarrierRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[12]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1048,7 +1496,7 @@ func (x *GetBarrierRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBarrierRequest.ProtoReflect.Descriptor instead.
 func (*GetBarrierRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{12}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *GetBarrierRequest) GetPath() string {
@@ -1085,7 +1533,7 @@ type GetBarrierResponse struct {
 
 func (x *GetBarrierResponse) Reset() {
 	*x = GetBarrierResponse{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[13]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1097,7 +1545,7 @@ func (x *GetBarrierResponse) String() string {
 func (*GetBarrierResponse) ProtoMessage() {}
 
 func (x *GetBarrierResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[13]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1110,7 +1558,7 @@ func (x *GetBarrierResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBarrierResponse.ProtoReflect.Descriptor instead.
 func (*GetBarrierResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{13}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *GetBarrierResponse) GetHeader() *ResponseHeader {
@@ -1146,7 +1594,7 @@ type ListBarriersRequest struct {
 
 func (x *ListBarriersRequest) Reset() {
 	*x = ListBarriersRequest{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[14]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1158,7 +1606,7 @@ func (x *ListBarriersRequest) String() string {
 func (*ListBarriersRequest) ProtoMessage() {}
 
 func (x *ListBarriersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[14]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1171,7 +1619,7 @@ func (x *ListBarriersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBarriersRequest.ProtoReflect.Descriptor instead.
 func (*ListBarriersRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{14}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListBarriersRequest) GetPrefix() string {
@@ -1224,7 +1672,7 @@ type ListBarriersResponse struct {
 
 func (x *ListBarriersResponse) Reset() {
 	*x = ListBarriersResponse{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[15]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1236,7 +1684,7 @@ func (x *ListBarriersResponse) String() string {
 func (*ListBarriersResponse) ProtoMessage() {}
 
 func (x *ListBarriersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[15]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1249,7 +1697,7 @@ func (x *ListBarriersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBarriersResponse.ProtoReflect.Descriptor instead.
 func (*ListBarriersResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{15}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListBarriersResponse) GetHeader() *ResponseHeader {
@@ -1287,7 +1735,7 @@ type WatchBarrierRequest struct {
 
 func (x *WatchBarrierRequest) Reset() {
 	*x = WatchBarrierRequest{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[16]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1299,7 +1747,7 @@ func (x *WatchBarrierRequest) String() string {
 func (*WatchBarrierRequest) ProtoMessage() {}
 
 func (x *WatchBarrierRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[16]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1312,7 +1760,7 @@ func (x *WatchBarrierRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchBarrierRequest.ProtoReflect.Descriptor instead.
 func (*WatchBarrierRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{16}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *WatchBarrierRequest) GetPath() string {
@@ -1348,7 +1796,7 @@ type WatchBarrierResponse struct {
 
 func (x *WatchBarrierResponse) Reset() {
 	*x = WatchBarrierResponse{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[17]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1360,7 +1808,7 @@ func (x *WatchBarrierResponse) String() string {
 func (*WatchBarrierResponse) ProtoMessage() {}
 
 func (x *WatchBarrierResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[17]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1373,7 +1821,7 @@ func (x *WatchBarrierResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchBarrierResponse.ProtoReflect.Descriptor instead.
 func (*WatchBarrierResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{17}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *WatchBarrierResponse) GetHeader() *ResponseHeader {
@@ -1451,7 +1899,7 @@ type NoBarrier struct {
 
 func (x *NoBarrier) Reset() {
 	*x = NoBarrier{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[18]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1463,7 +1911,7 @@ func (x *NoBarrier) String() string {
 func (*NoBarrier) ProtoMessage() {}
 
 func (x *NoBarrier) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[18]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1476,7 +1924,7 @@ func (x *NoBarrier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoBarrier.ProtoReflect.Descriptor instead.
 func (*NoBarrier) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{18}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{22}
 }
 
 // Request message for AbortBarrier.
@@ -1499,7 +1947,7 @@ type AbortBarrierRequest struct {
 
 func (x *AbortBarrierRequest) Reset() {
 	*x = AbortBarrierRequest{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[19]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1511,7 +1959,7 @@ func (x *AbortBarrierRequest) String() string {
 func (*AbortBarrierRequest) ProtoMessage() {}
 
 func (x *AbortBarrierRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[19]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1524,7 +1972,7 @@ func (x *AbortBarrierRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortBarrierRequest.ProtoReflect.Descriptor instead.
 func (*AbortBarrierRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{19}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AbortBarrierRequest) GetSession() string {
@@ -1575,7 +2023,7 @@ type AbortBarrierResponse struct {
 
 func (x *AbortBarrierResponse) Reset() {
 	*x = AbortBarrierResponse{}
-	mi := &file_quorate_v1_barrier_proto_msgTypes[20]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1587,7 +2035,7 @@ func (x *AbortBarrierResponse) String() string {
 func (*AbortBarrierResponse) ProtoMessage() {}
 
 func (x *AbortBarrierResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_barrier_proto_msgTypes[20]
+	mi := &file_quorate_v1_barrier_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1600,7 +2048,7 @@ func (x *AbortBarrierResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortBarrierResponse.ProtoReflect.Descriptor instead.
 func (*AbortBarrierResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{20}
+	return file_quorate_v1_barrier_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AbortBarrierResponse) GetHeader() *ResponseHeader {
@@ -1622,11 +2070,14 @@ var File_quorate_v1_barrier_proto protoreflect.FileDescriptor
 const file_quorate_v1_barrier_proto_rawDesc = "" +
 	"\n" +
 	"\x18quorate/v1/barrier.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\xc7\x02\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x15quorate/v1/name.proto\x1a\x17quorate/v1/rights.proto\"\x88\x03\n" +
 	"\vBarrierPlan\x12\x16\n" +
 	"\x05count\x18\x01 \x01(\rH\x00R\x05count\x125\n" +
 	"\amembers\x18\x02 \x01(\v2\x19.quorate.v1.MemberPartiesH\x00R\amembers\x120\n" +
-	"\x05group\x18\x03 \x01(\v2\x18.quorate.v1.GroupPartiesH\x00R\x05group\x12\x1b\n" +
+	"\x05group\x18\x03 \x01(\v2\x18.quorate.v1.GroupPartiesH\x00R\x05group\x12?\n" +
+	"\n" +
+	"rendezvous\x18\b \x01(\v2\x1d.quorate.v1.RendezvousPartiesH\x00R\n" +
+	"rendezvous\x12\x1b\n" +
 	"\tis_double\x18\x04 \x01(\bR\bisDouble\x129\n" +
 	"\tdeparture\x18\x05 \x01(\x0e2\x1b.quorate.v1.DeparturePolicyR\tdeparture\x125\n" +
 	"\bdeadline\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\bdeadline\x12\x1d\n" +
@@ -1640,7 +2091,11 @@ const file_quorate_v1_barrier_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"8\n" +
 	"\fGroupParties\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05least\x18\x02 \x01(\rR\x05least\"\xdf\x03\n" +
+	"\x05least\x18\x02 \x01(\rR\x05least\"u\n" +
+	"\x11RendezvousParties\x12\x14\n" +
+	"\x05least\x18\x01 \x01(\rR\x05least\x12\x12\n" +
+	"\x04most\x18\x02 \x01(\rR\x04most\x126\n" +
+	"\tlast_call\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\blastCall\"\x96\x04\n" +
 	"\aBarrier\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12+\n" +
 	"\x04plan\x18\x02 \x01(\v2\x17.quorate.v1.BarrierPlanR\x04plan\x12\x1e\n" +
@@ -1657,13 +2112,35 @@ const file_quorate_v1_barrier_proto_rawDesc = "" +
 	" \x03(\v2\x1a.quorate.v1.PastGenerationR\x04past\x12\x12\n" +
 	"\x04open\x18\v \x01(\bR\x04open\x12#\n" +
 	"\rarrived_count\x18\f \x01(\rR\farrivedCount\x12#\n" +
-	"\rleaving_count\x18\r \x01(\rR\fleavingCount\"d\n" +
+	"\rleaving_count\x18\r \x01(\rR\fleavingCount\x125\n" +
+	"\x06absent\x18\x0e \x03(\v2\x1d.quorate.v1.AbsentParticipantR\x06absent\"\x8c\x02\n" +
+	"\rBarrierResult\x12'\n" +
+	"\x05token\x18\x01 \x01(\v2\x11.quorate.v1.TokenR\x05token\x12\x17\n" +
+	"\x04rank\x18\x02 \x01(\rH\x00R\x04rank\x88\x01\x01\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\rR\x04size\x12B\n" +
+	"\fparticipants\x18\x04 \x03(\v2\x1e.quorate.v1.BarrierParticipantR\fparticipants\x125\n" +
+	"\x06absent\x18\x05 \x03(\v2\x1d.quorate.v1.AbsentParticipantR\x06absent\x12!\n" +
+	"\fabsent_total\x18\x06 \x01(\rR\vabsentTotalB\a\n" +
+	"\x05_rank\"z\n" +
+	"\x12BarrierParticipant\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
+	"\n" +
+	"session_id\x18\x02 \x01(\tR\tsessionId\x12\x1b\n" +
+	"\tnode_name\x18\x03 \x01(\tR\bnodeName\x12\x14\n" +
+	"\x05value\x18\x04 \x01(\fR\x05value\"\x96\x01\n" +
+	"\x11AbsentParticipant\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
+	"\n" +
+	"session_id\x18\x02 \x01(\tR\tsessionId\x12\x1b\n" +
+	"\tnode_name\x18\x03 \x01(\tR\bnodeName\x121\n" +
+	"\x06reason\x18\x04 \x01(\x0e2\x19.quorate.v1.AbsenceReasonR\x06reason\"\x9b\x01\n" +
 	"\x0ePastGeneration\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
 	"generation\x12\x1a\n" +
 	"\breleased\x18\x02 \x01(\bR\breleased\x12\x16\n" +
-	"\x06broken\x18\x03 \x01(\tR\x06broken\"\xd1\x01\n" +
+	"\x06broken\x18\x03 \x01(\tR\x06broken\x125\n" +
+	"\x06absent\x18\x04 \x03(\v2\x1d.quorate.v1.AbsentParticipantR\x06absent\"\x94\x02\n" +
 	"\x13EnterBarrierRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12+\n" +
@@ -1673,12 +2150,15 @@ const file_quorate_v1_barrier_proto_rawDesc = "" +
 	"\vparticipant\x18\x05 \x01(\tR\vparticipant\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x06 \x01(\x04R\n" +
-	"generation\"j\n" +
+	"generation\x12\x14\n" +
+	"\x05value\x18\a \x01(\fR\x05value\x12+\n" +
+	"\x11with_participants\x18\b \x01(\bR\x10withParticipants\"\x9d\x01\n" +
 	"\x14EnterBarrierResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
-	"generation\"s\n" +
+	"generation\x121\n" +
+	"\x06result\x18\x03 \x01(\v2\x19.quorate.v1.BarrierResultR\x06result\"s\n" +
 	"\x13AwaitBarrierRequest\x125\n" +
 	"\x05enter\x18\x01 \x01(\v2\x1f.quorate.v1.EnterBarrierRequestR\x05enter\x12%\n" +
 	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\xbe\x01\n" +
@@ -1686,21 +2166,23 @@ const file_quorate_v1_barrier_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x122\n" +
 	"\bbookmark\x18\x02 \x01(\v2\x14.quorate.v1.BookmarkH\x00R\bbookmark\x123\n" +
 	"\x06passed\x18\x03 \x01(\v2\x19.quorate.v1.BarrierPassedH\x00R\x06passedB\t\n" +
-	"\amessage\"/\n" +
+	"\amessage\"b\n" +
 	"\rBarrierPassed\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
-	"generation\"b\n" +
+	"generation\x121\n" +
+	"\x06result\x18\x02 \x01(\v2\x19.quorate.v1.BarrierResultR\x06result\"b\n" +
 	"\x13LeaveBarrierRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\"j\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\"\xa1\x01\n" +
 	"\x14LeaveBarrierResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
-	"generation\"\x89\x01\n" +
+	"generation\x125\n" +
+	"\x06absent\x18\x03 \x03(\v2\x1d.quorate.v1.AbsentParticipantR\x06absent\"\x89\x01\n" +
 	"\x11GetBarrierRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x129\n" +
 	"\vconsistency\x18\x02 \x01(\x0e2\x17.quorate.v1.ConsistencyR\vconsistency\x12%\n" +
@@ -1747,7 +2229,13 @@ const file_quorate_v1_barrier_proto_rawDesc = "" +
 	"\x1cDEPARTURE_POLICY_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16DEPARTURE_POLICY_ABORT\x10\x01\x12\x19\n" +
 	"\x15DEPARTURE_POLICY_WAIT\x10\x02\x12\x1b\n" +
-	"\x17DEPARTURE_POLICY_SHRINK\x10\x032\xfd\x04\n" +
+	"\x17DEPARTURE_POLICY_SHRINK\x10\x03*\x96\x01\n" +
+	"\rAbsenceReason\x12\x1e\n" +
+	"\x1aABSENCE_REASON_UNSPECIFIED\x10\x00\x12\x17\n" +
+	"\x13ABSENCE_REASON_LATE\x10\x01\x12\x17\n" +
+	"\x13ABSENCE_REASON_DIED\x10\x02\x12\x17\n" +
+	"\x13ABSENCE_REASON_LEFT\x10\x03\x12\x1a\n" +
+	"\x16ABSENCE_REASON_ABORTED\x10\x042\xfd\x04\n" +
 	"\x0eBarrierService\x12W\n" +
 	"\fEnterBarrier\x12\x1f.quorate.v1.EnterBarrierRequest\x1a .quorate.v1.EnterBarrierResponse\"\x04\xe8\xe0\x18\x04\x12Y\n" +
 	"\fAwaitBarrier\x12\x1f.quorate.v1.AwaitBarrierRequest\x1a .quorate.v1.AwaitBarrierResponse\"\x04\xe8\xe0\x18\x040\x01\x12W\n" +
@@ -1773,83 +2261,100 @@ func file_quorate_v1_barrier_proto_rawDescGZIP() []byte {
 	return file_quorate_v1_barrier_proto_rawDescData
 }
 
-var file_quorate_v1_barrier_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorate_v1_barrier_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_quorate_v1_barrier_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_quorate_v1_barrier_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_quorate_v1_barrier_proto_goTypes = []any{
 	(DeparturePolicy)(0),         // 0: quorate.v1.DeparturePolicy
-	(*BarrierPlan)(nil),          // 1: quorate.v1.BarrierPlan
-	(*MemberParties)(nil),        // 2: quorate.v1.MemberParties
-	(*GroupParties)(nil),         // 3: quorate.v1.GroupParties
-	(*Barrier)(nil),              // 4: quorate.v1.Barrier
-	(*PastGeneration)(nil),       // 5: quorate.v1.PastGeneration
-	(*EnterBarrierRequest)(nil),  // 6: quorate.v1.EnterBarrierRequest
-	(*EnterBarrierResponse)(nil), // 7: quorate.v1.EnterBarrierResponse
-	(*AwaitBarrierRequest)(nil),  // 8: quorate.v1.AwaitBarrierRequest
-	(*AwaitBarrierResponse)(nil), // 9: quorate.v1.AwaitBarrierResponse
-	(*BarrierPassed)(nil),        // 10: quorate.v1.BarrierPassed
-	(*LeaveBarrierRequest)(nil),  // 11: quorate.v1.LeaveBarrierRequest
-	(*LeaveBarrierResponse)(nil), // 12: quorate.v1.LeaveBarrierResponse
-	(*GetBarrierRequest)(nil),    // 13: quorate.v1.GetBarrierRequest
-	(*GetBarrierResponse)(nil),   // 14: quorate.v1.GetBarrierResponse
-	(*ListBarriersRequest)(nil),  // 15: quorate.v1.ListBarriersRequest
-	(*ListBarriersResponse)(nil), // 16: quorate.v1.ListBarriersResponse
-	(*WatchBarrierRequest)(nil),  // 17: quorate.v1.WatchBarrierRequest
-	(*WatchBarrierResponse)(nil), // 18: quorate.v1.WatchBarrierResponse
-	(*NoBarrier)(nil),            // 19: quorate.v1.NoBarrier
-	(*AbortBarrierRequest)(nil),  // 20: quorate.v1.AbortBarrierRequest
-	(*AbortBarrierResponse)(nil), // 21: quorate.v1.AbortBarrierResponse
-	nil,                          // 22: quorate.v1.MemberParties.LabelsEntry
-	(*durationpb.Duration)(nil),  // 23: google.protobuf.Duration
-	(*ResponseHeader)(nil),       // 24: quorate.v1.ResponseHeader
-	(*Bookmark)(nil),             // 25: quorate.v1.Bookmark
-	(Consistency)(0),             // 26: quorate.v1.Consistency
+	(AbsenceReason)(0),           // 1: quorate.v1.AbsenceReason
+	(*BarrierPlan)(nil),          // 2: quorate.v1.BarrierPlan
+	(*MemberParties)(nil),        // 3: quorate.v1.MemberParties
+	(*GroupParties)(nil),         // 4: quorate.v1.GroupParties
+	(*RendezvousParties)(nil),    // 5: quorate.v1.RendezvousParties
+	(*Barrier)(nil),              // 6: quorate.v1.Barrier
+	(*BarrierResult)(nil),        // 7: quorate.v1.BarrierResult
+	(*BarrierParticipant)(nil),   // 8: quorate.v1.BarrierParticipant
+	(*AbsentParticipant)(nil),    // 9: quorate.v1.AbsentParticipant
+	(*PastGeneration)(nil),       // 10: quorate.v1.PastGeneration
+	(*EnterBarrierRequest)(nil),  // 11: quorate.v1.EnterBarrierRequest
+	(*EnterBarrierResponse)(nil), // 12: quorate.v1.EnterBarrierResponse
+	(*AwaitBarrierRequest)(nil),  // 13: quorate.v1.AwaitBarrierRequest
+	(*AwaitBarrierResponse)(nil), // 14: quorate.v1.AwaitBarrierResponse
+	(*BarrierPassed)(nil),        // 15: quorate.v1.BarrierPassed
+	(*LeaveBarrierRequest)(nil),  // 16: quorate.v1.LeaveBarrierRequest
+	(*LeaveBarrierResponse)(nil), // 17: quorate.v1.LeaveBarrierResponse
+	(*GetBarrierRequest)(nil),    // 18: quorate.v1.GetBarrierRequest
+	(*GetBarrierResponse)(nil),   // 19: quorate.v1.GetBarrierResponse
+	(*ListBarriersRequest)(nil),  // 20: quorate.v1.ListBarriersRequest
+	(*ListBarriersResponse)(nil), // 21: quorate.v1.ListBarriersResponse
+	(*WatchBarrierRequest)(nil),  // 22: quorate.v1.WatchBarrierRequest
+	(*WatchBarrierResponse)(nil), // 23: quorate.v1.WatchBarrierResponse
+	(*NoBarrier)(nil),            // 24: quorate.v1.NoBarrier
+	(*AbortBarrierRequest)(nil),  // 25: quorate.v1.AbortBarrierRequest
+	(*AbortBarrierResponse)(nil), // 26: quorate.v1.AbortBarrierResponse
+	nil,                          // 27: quorate.v1.MemberParties.LabelsEntry
+	(*durationpb.Duration)(nil),  // 28: google.protobuf.Duration
+	(*Token)(nil),                // 29: quorate.v1.Token
+	(*ResponseHeader)(nil),       // 30: quorate.v1.ResponseHeader
+	(*Bookmark)(nil),             // 31: quorate.v1.Bookmark
+	(Consistency)(0),             // 32: quorate.v1.Consistency
 }
 var file_quorate_v1_barrier_proto_depIdxs = []int32{
-	2,  // 0: quorate.v1.BarrierPlan.members:type_name -> quorate.v1.MemberParties
-	3,  // 1: quorate.v1.BarrierPlan.group:type_name -> quorate.v1.GroupParties
-	0,  // 2: quorate.v1.BarrierPlan.departure:type_name -> quorate.v1.DeparturePolicy
-	23, // 3: quorate.v1.BarrierPlan.deadline:type_name -> google.protobuf.Duration
-	22, // 4: quorate.v1.MemberParties.labels:type_name -> quorate.v1.MemberParties.LabelsEntry
-	1,  // 5: quorate.v1.Barrier.plan:type_name -> quorate.v1.BarrierPlan
-	5,  // 6: quorate.v1.Barrier.past:type_name -> quorate.v1.PastGeneration
-	1,  // 7: quorate.v1.EnterBarrierRequest.plan:type_name -> quorate.v1.BarrierPlan
-	24, // 8: quorate.v1.EnterBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
-	6,  // 9: quorate.v1.AwaitBarrierRequest.enter:type_name -> quorate.v1.EnterBarrierRequest
-	24, // 10: quorate.v1.AwaitBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
-	25, // 11: quorate.v1.AwaitBarrierResponse.bookmark:type_name -> quorate.v1.Bookmark
-	10, // 12: quorate.v1.AwaitBarrierResponse.passed:type_name -> quorate.v1.BarrierPassed
-	24, // 13: quorate.v1.LeaveBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
-	26, // 14: quorate.v1.GetBarrierRequest.consistency:type_name -> quorate.v1.Consistency
-	24, // 15: quorate.v1.GetBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
-	4,  // 16: quorate.v1.GetBarrierResponse.barrier:type_name -> quorate.v1.Barrier
-	26, // 17: quorate.v1.ListBarriersRequest.consistency:type_name -> quorate.v1.Consistency
-	24, // 18: quorate.v1.ListBarriersResponse.header:type_name -> quorate.v1.ResponseHeader
-	4,  // 19: quorate.v1.ListBarriersResponse.barriers:type_name -> quorate.v1.Barrier
-	24, // 20: quorate.v1.WatchBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
-	4,  // 21: quorate.v1.WatchBarrierResponse.barrier:type_name -> quorate.v1.Barrier
-	19, // 22: quorate.v1.WatchBarrierResponse.no_barrier:type_name -> quorate.v1.NoBarrier
-	25, // 23: quorate.v1.WatchBarrierResponse.bookmark:type_name -> quorate.v1.Bookmark
-	23, // 24: quorate.v1.AbortBarrierRequest.request_age:type_name -> google.protobuf.Duration
-	24, // 25: quorate.v1.AbortBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
-	6,  // 26: quorate.v1.BarrierService.EnterBarrier:input_type -> quorate.v1.EnterBarrierRequest
-	8,  // 27: quorate.v1.BarrierService.AwaitBarrier:input_type -> quorate.v1.AwaitBarrierRequest
-	11, // 28: quorate.v1.BarrierService.LeaveBarrier:input_type -> quorate.v1.LeaveBarrierRequest
-	13, // 29: quorate.v1.BarrierService.GetBarrier:input_type -> quorate.v1.GetBarrierRequest
-	15, // 30: quorate.v1.BarrierService.ListBarriers:input_type -> quorate.v1.ListBarriersRequest
-	17, // 31: quorate.v1.BarrierService.WatchBarrier:input_type -> quorate.v1.WatchBarrierRequest
-	20, // 32: quorate.v1.BarrierService.AbortBarrier:input_type -> quorate.v1.AbortBarrierRequest
-	7,  // 33: quorate.v1.BarrierService.EnterBarrier:output_type -> quorate.v1.EnterBarrierResponse
-	9,  // 34: quorate.v1.BarrierService.AwaitBarrier:output_type -> quorate.v1.AwaitBarrierResponse
-	12, // 35: quorate.v1.BarrierService.LeaveBarrier:output_type -> quorate.v1.LeaveBarrierResponse
-	14, // 36: quorate.v1.BarrierService.GetBarrier:output_type -> quorate.v1.GetBarrierResponse
-	16, // 37: quorate.v1.BarrierService.ListBarriers:output_type -> quorate.v1.ListBarriersResponse
-	18, // 38: quorate.v1.BarrierService.WatchBarrier:output_type -> quorate.v1.WatchBarrierResponse
-	21, // 39: quorate.v1.BarrierService.AbortBarrier:output_type -> quorate.v1.AbortBarrierResponse
-	33, // [33:40] is the sub-list for method output_type
-	26, // [26:33] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	3,  // 0: quorate.v1.BarrierPlan.members:type_name -> quorate.v1.MemberParties
+	4,  // 1: quorate.v1.BarrierPlan.group:type_name -> quorate.v1.GroupParties
+	5,  // 2: quorate.v1.BarrierPlan.rendezvous:type_name -> quorate.v1.RendezvousParties
+	0,  // 3: quorate.v1.BarrierPlan.departure:type_name -> quorate.v1.DeparturePolicy
+	28, // 4: quorate.v1.BarrierPlan.deadline:type_name -> google.protobuf.Duration
+	27, // 5: quorate.v1.MemberParties.labels:type_name -> quorate.v1.MemberParties.LabelsEntry
+	28, // 6: quorate.v1.RendezvousParties.last_call:type_name -> google.protobuf.Duration
+	2,  // 7: quorate.v1.Barrier.plan:type_name -> quorate.v1.BarrierPlan
+	10, // 8: quorate.v1.Barrier.past:type_name -> quorate.v1.PastGeneration
+	9,  // 9: quorate.v1.Barrier.absent:type_name -> quorate.v1.AbsentParticipant
+	29, // 10: quorate.v1.BarrierResult.token:type_name -> quorate.v1.Token
+	8,  // 11: quorate.v1.BarrierResult.participants:type_name -> quorate.v1.BarrierParticipant
+	9,  // 12: quorate.v1.BarrierResult.absent:type_name -> quorate.v1.AbsentParticipant
+	1,  // 13: quorate.v1.AbsentParticipant.reason:type_name -> quorate.v1.AbsenceReason
+	9,  // 14: quorate.v1.PastGeneration.absent:type_name -> quorate.v1.AbsentParticipant
+	2,  // 15: quorate.v1.EnterBarrierRequest.plan:type_name -> quorate.v1.BarrierPlan
+	30, // 16: quorate.v1.EnterBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
+	7,  // 17: quorate.v1.EnterBarrierResponse.result:type_name -> quorate.v1.BarrierResult
+	11, // 18: quorate.v1.AwaitBarrierRequest.enter:type_name -> quorate.v1.EnterBarrierRequest
+	30, // 19: quorate.v1.AwaitBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
+	31, // 20: quorate.v1.AwaitBarrierResponse.bookmark:type_name -> quorate.v1.Bookmark
+	15, // 21: quorate.v1.AwaitBarrierResponse.passed:type_name -> quorate.v1.BarrierPassed
+	7,  // 22: quorate.v1.BarrierPassed.result:type_name -> quorate.v1.BarrierResult
+	30, // 23: quorate.v1.LeaveBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
+	9,  // 24: quorate.v1.LeaveBarrierResponse.absent:type_name -> quorate.v1.AbsentParticipant
+	32, // 25: quorate.v1.GetBarrierRequest.consistency:type_name -> quorate.v1.Consistency
+	30, // 26: quorate.v1.GetBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
+	6,  // 27: quorate.v1.GetBarrierResponse.barrier:type_name -> quorate.v1.Barrier
+	32, // 28: quorate.v1.ListBarriersRequest.consistency:type_name -> quorate.v1.Consistency
+	30, // 29: quorate.v1.ListBarriersResponse.header:type_name -> quorate.v1.ResponseHeader
+	6,  // 30: quorate.v1.ListBarriersResponse.barriers:type_name -> quorate.v1.Barrier
+	30, // 31: quorate.v1.WatchBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
+	6,  // 32: quorate.v1.WatchBarrierResponse.barrier:type_name -> quorate.v1.Barrier
+	24, // 33: quorate.v1.WatchBarrierResponse.no_barrier:type_name -> quorate.v1.NoBarrier
+	31, // 34: quorate.v1.WatchBarrierResponse.bookmark:type_name -> quorate.v1.Bookmark
+	28, // 35: quorate.v1.AbortBarrierRequest.request_age:type_name -> google.protobuf.Duration
+	30, // 36: quorate.v1.AbortBarrierResponse.header:type_name -> quorate.v1.ResponseHeader
+	11, // 37: quorate.v1.BarrierService.EnterBarrier:input_type -> quorate.v1.EnterBarrierRequest
+	13, // 38: quorate.v1.BarrierService.AwaitBarrier:input_type -> quorate.v1.AwaitBarrierRequest
+	16, // 39: quorate.v1.BarrierService.LeaveBarrier:input_type -> quorate.v1.LeaveBarrierRequest
+	18, // 40: quorate.v1.BarrierService.GetBarrier:input_type -> quorate.v1.GetBarrierRequest
+	20, // 41: quorate.v1.BarrierService.ListBarriers:input_type -> quorate.v1.ListBarriersRequest
+	22, // 42: quorate.v1.BarrierService.WatchBarrier:input_type -> quorate.v1.WatchBarrierRequest
+	25, // 43: quorate.v1.BarrierService.AbortBarrier:input_type -> quorate.v1.AbortBarrierRequest
+	12, // 44: quorate.v1.BarrierService.EnterBarrier:output_type -> quorate.v1.EnterBarrierResponse
+	14, // 45: quorate.v1.BarrierService.AwaitBarrier:output_type -> quorate.v1.AwaitBarrierResponse
+	17, // 46: quorate.v1.BarrierService.LeaveBarrier:output_type -> quorate.v1.LeaveBarrierResponse
+	19, // 47: quorate.v1.BarrierService.GetBarrier:output_type -> quorate.v1.GetBarrierResponse
+	21, // 48: quorate.v1.BarrierService.ListBarriers:output_type -> quorate.v1.ListBarriersResponse
+	23, // 49: quorate.v1.BarrierService.WatchBarrier:output_type -> quorate.v1.WatchBarrierResponse
+	26, // 50: quorate.v1.BarrierService.AbortBarrier:output_type -> quorate.v1.AbortBarrierResponse
+	44, // [44:51] is the sub-list for method output_type
+	37, // [37:44] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_barrier_proto_init() }
@@ -1865,12 +2370,14 @@ func file_quorate_v1_barrier_proto_init() {
 		(*BarrierPlan_Count)(nil),
 		(*BarrierPlan_Members)(nil),
 		(*BarrierPlan_Group)(nil),
+		(*BarrierPlan_Rendezvous)(nil),
 	}
-	file_quorate_v1_barrier_proto_msgTypes[8].OneofWrappers = []any{
+	file_quorate_v1_barrier_proto_msgTypes[5].OneofWrappers = []any{}
+	file_quorate_v1_barrier_proto_msgTypes[12].OneofWrappers = []any{
 		(*AwaitBarrierResponse_Bookmark)(nil),
 		(*AwaitBarrierResponse_Passed)(nil),
 	}
-	file_quorate_v1_barrier_proto_msgTypes[17].OneofWrappers = []any{
+	file_quorate_v1_barrier_proto_msgTypes[21].OneofWrappers = []any{
 		(*WatchBarrierResponse_Barrier)(nil),
 		(*WatchBarrierResponse_NoBarrier)(nil),
 		(*WatchBarrierResponse_Bookmark)(nil),
@@ -1880,8 +2387,8 @@ func file_quorate_v1_barrier_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_barrier_proto_rawDesc), len(file_quorate_v1_barrier_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   22,
+			NumEnums:      2,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

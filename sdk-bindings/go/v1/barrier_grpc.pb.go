@@ -35,28 +35,32 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // Barriers, which a set of participants passes together or not at all. A barrier can be used again and again: each use
-// is a generation, with a rising number. A double barrier also makes its participants wait for each other when they
-// leave.
+// is a generation. All participants of a generation get the same result. A double barrier also makes its participants
+// wait for each other when they leave.
 type BarrierServiceClient interface {
 	// Enters a barrier. Blocks until all participants have arrived, or until the call is cancelled or reaches its
 	// deadline.
 	//
 	// A session then keeps its place. Repeat the call with the same `request_id` to continue to wait; if all participants
 	// have arrived in the meantime, it returns the same response. Without a session, the agent opens one for the call: if
-	// the call ends before all participants have arrived, the place is lost.
+	// the call ends before all participants have arrived, the place is lost. If the agent ends, repeat the call at another
+	// one with the same `request_id` or `participant`, and it takes the place over.
 	//
-	// Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, or a participant left),
-	// BARRIER_MISMATCH, LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
+	// A participant that missed the end of a generation gets BARRIER_BROKEN from its next call, once.
+	//
+	// Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, a participant left, or the others
+	// went on), BARRIER_MISMATCH, BARRIER_NOT_THERE (another session took the place), CLUSTER_STATE (a member is too old
+	// for results), LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
 	EnterBarrier(ctx context.Context, in *EnterBarrierRequest, opts ...grpc.CallOption) (*EnterBarrierResponse, error)
 	// Enters a barrier as EnterBarrier does, on a stream. The stream sends a bookmark every 2 s while it waits, so that
 	// proxies keep it open. Its last message is `passed`.
 	//
 	// Errors: those of EnterBarrier.
 	AwaitBarrier(ctx context.Context, in *AwaitBarrierRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[AwaitBarrierResponse], error)
-	// Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier or their sessions have
-	// ended, or until the call is cancelled or reaches its deadline. Repeat the call with the same `request_id` to
-	// continue to wait. If the session is still waiting to enter the barrier, it gives up its place, and the call returns
-	// at once.
+	// Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier, or until the call is
+	// cancelled or reaches its deadline. Repeat the call with the same `request_id` to continue to wait. The call fails if
+	// a participant aborts. If a session ends inside, the departure policy decides. If the session is still waiting to
+	// enter the barrier, it gives up its place, and the call returns at once.
 	//
 	// Errors: BAD_REQUEST, SESSION_REQUIRED and the other SESSION reasons, BARRIER_BROKEN, BARRIER_NOT_THERE, NOT_SERVED,
 	// OUTCOME_UNKNOWN, STOPPING.
@@ -74,8 +78,8 @@ type BarrierServiceClient interface {
 	//
 	// Errors: BAD_REQUEST, LIMIT_REACHED (watch streams), NOT_SERVED, STOPPING.
 	WatchBarrier(ctx context.Context, in *WatchBarrierRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchBarrierResponse], error)
-	// Breaks the current generation: nobody passes, and all waiting calls fail with the given reason. Only a participant
-	// may do this.
+	// Breaks the current generation: nobody passes, and all participants get the given reason. Only a session that waits,
+	// is inside, or passed the last generation may do this.
 	//
 	// The call also closes a barrier that stays open, and any session may do that. Sessions that enter later wait again.
 	// Safe to retry with a `request_id`.
@@ -186,28 +190,32 @@ func (c *barrierServiceClient) AbortBarrier(ctx context.Context, in *AbortBarrie
 // for forward compatibility.
 //
 // Barriers, which a set of participants passes together or not at all. A barrier can be used again and again: each use
-// is a generation, with a rising number. A double barrier also makes its participants wait for each other when they
-// leave.
+// is a generation. All participants of a generation get the same result. A double barrier also makes its participants
+// wait for each other when they leave.
 type BarrierServiceServer interface {
 	// Enters a barrier. Blocks until all participants have arrived, or until the call is cancelled or reaches its
 	// deadline.
 	//
 	// A session then keeps its place. Repeat the call with the same `request_id` to continue to wait; if all participants
 	// have arrived in the meantime, it returns the same response. Without a session, the agent opens one for the call: if
-	// the call ends before all participants have arrived, the place is lost.
+	// the call ends before all participants have arrived, the place is lost. If the agent ends, repeat the call at another
+	// one with the same `request_id` or `participant`, and it takes the place over.
 	//
-	// Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, or a participant left),
-	// BARRIER_MISMATCH, LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
+	// A participant that missed the end of a generation gets BARRIER_BROKEN from its next call, once.
+	//
+	// Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, a participant left, or the others
+	// went on), BARRIER_MISMATCH, BARRIER_NOT_THERE (another session took the place), CLUSTER_STATE (a member is too old
+	// for results), LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
 	EnterBarrier(context.Context, *EnterBarrierRequest) (*EnterBarrierResponse, error)
 	// Enters a barrier as EnterBarrier does, on a stream. The stream sends a bookmark every 2 s while it waits, so that
 	// proxies keep it open. Its last message is `passed`.
 	//
 	// Errors: those of EnterBarrier.
 	AwaitBarrier(*AwaitBarrierRequest, grpc.ServerStreamingServer[AwaitBarrierResponse]) error
-	// Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier or their sessions have
-	// ended, or until the call is cancelled or reaches its deadline. Repeat the call with the same `request_id` to
-	// continue to wait. If the session is still waiting to enter the barrier, it gives up its place, and the call returns
-	// at once.
+	// Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier, or until the call is
+	// cancelled or reaches its deadline. Repeat the call with the same `request_id` to continue to wait. The call fails if
+	// a participant aborts. If a session ends inside, the departure policy decides. If the session is still waiting to
+	// enter the barrier, it gives up its place, and the call returns at once.
 	//
 	// Errors: BAD_REQUEST, SESSION_REQUIRED and the other SESSION reasons, BARRIER_BROKEN, BARRIER_NOT_THERE, NOT_SERVED,
 	// OUTCOME_UNKNOWN, STOPPING.
@@ -225,8 +233,8 @@ type BarrierServiceServer interface {
 	//
 	// Errors: BAD_REQUEST, LIMIT_REACHED (watch streams), NOT_SERVED, STOPPING.
 	WatchBarrier(*WatchBarrierRequest, grpc.ServerStreamingServer[WatchBarrierResponse]) error
-	// Breaks the current generation: nobody passes, and all waiting calls fail with the given reason. Only a participant
-	// may do this.
+	// Breaks the current generation: nobody passes, and all participants get the given reason. Only a session that waits,
+	// is inside, or passed the last generation may do this.
 	//
 	// The call also closes a barrier that stays open, and any session may do that. Sessions that enter later wait again.
 	// Safe to retry with a `request_id`.

@@ -511,8 +511,9 @@ type View struct {
 	// Time at which the controller committed the view, by the controller's wall clock. For display only: agents never
 	// compare it.
 	CommitTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=commit_time,json=commitTime,proto3" json:"commit_time,omitempty"`
-	// True if the answering node has not installed this view since it started, and only learned of it later. The node was
-	// not a member, or moved on to another view before it received the commit.
+	// True if the answering node has not installed this view since it started, and only learned of it later: the node was
+	// not a member, or moved on to another view before it received the commit. In a resumed stream, also true for a view
+	// from which the reader was cut off. Such a view is history, and no change of the reader's members.
 	Missed        bool `protobuf:"varint,6,opt,name=missed,proto3" json:"missed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -601,8 +602,12 @@ type Member struct {
 	BootId string `protobuf:"bytes,3,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
 	// Incarnation of the view in which this run of the agent joined the cluster. Members with a lower value rank first.
 	SinceIncarnation uint64 `protobuf:"varint,4,opt,name=since_incarnation,json=sinceIncarnation,proto3" json:"since_incarnation,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Labels from the configuration of the node.
+	Labels map[string]string `protobuf:"bytes,5,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Address of the node's API, as "host:port"; empty if the other members cannot reach it.
+	ApiAddress    string `protobuf:"bytes,6,opt,name=api_address,json=apiAddress,proto3" json:"api_address,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Member) Reset() {
@@ -663,12 +668,27 @@ func (x *Member) GetSinceIncarnation() uint64 {
 	return 0
 }
 
+func (x *Member) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *Member) GetApiAddress() string {
+	if x != nil {
+		return x.ApiAddress
+	}
+	return ""
+}
+
 // The change from one view to the next.
 type Transition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Human-readable summary of the causes, in one sentence.
 	Summary string `protobuf:"bytes,1,opt,name=summary,proto3" json:"summary,omitempty"`
-	// Causes of the transition: one entry for each node that joined or left.
+	// One entry for each node that joined, restarted or left. In the view event of a stream, these are the differences
+	// from the members that the reader had before. Elsewhere they are the differences from the controller's previous view.
 	Causes []*Cause `protobuf:"bytes,2,rep,name=causes,proto3" json:"causes,omitempty"`
 	// Time from the first sign of a change at the controller until its information about the cluster was stable.
 	SettleDuration *durationpb.Duration `protobuf:"bytes,3,opt,name=settle_duration,json=settleDuration,proto3" json:"settle_duration,omitempty"`
@@ -906,7 +926,11 @@ type Node struct {
 	// Last view that the node reported as installed; unset if it has had none.
 	ViewId *ViewId `protobuf:"bytes,9,opt,name=view_id,json=viewId,proto3" json:"view_id,omitempty"`
 	// True while the node's own timers run late, so that it allows its peers more time before it reports them as lost.
-	SelfDistrust  bool `protobuf:"varint,10,opt,name=self_distrust,json=selfDistrust,proto3" json:"self_distrust,omitempty"`
+	SelfDistrust bool `protobuf:"varint,10,opt,name=self_distrust,json=selfDistrust,proto3" json:"self_distrust,omitempty"`
+	// Labels from the configuration of the node; empty if the answering node has never heard from it.
+	Labels map[string]string `protobuf:"bytes,11,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Address of the node's API, as "host:port"; empty if it is unknown, or the other members cannot reach it.
+	ApiAddress    string `protobuf:"bytes,12,opt,name=api_address,json=apiAddress,proto3" json:"api_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1009,6 +1033,20 @@ func (x *Node) GetSelfDistrust() bool {
 		return x.SelfDistrust
 	}
 	return false
+}
+
+func (x *Node) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *Node) GetApiAddress() string {
+	if x != nil {
+		return x.ApiAddress
+	}
+	return ""
 }
 
 // An address on one network.
@@ -1425,12 +1463,18 @@ const file_quorate_v1_common_proto_rawDesc = "" +
 	"transition\x12;\n" +
 	"\vcommit_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"commitTime\x12\x16\n" +
-	"\x06missed\x18\x06 \x01(\bR\x06missed\"\x84\x01\n" +
+	"\x06missed\x18\x06 \x01(\bR\x06missed\"\x98\x02\n" +
 	"\x06Member\x12\x1b\n" +
 	"\tnode_name\x18\x01 \x01(\tR\bnodeName\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x17\n" +
 	"\aboot_id\x18\x03 \x01(\tR\x06bootId\x12+\n" +
-	"\x11since_incarnation\x18\x04 \x01(\x04R\x10sinceIncarnation\"\xf7\x01\n" +
+	"\x11since_incarnation\x18\x04 \x01(\x04R\x10sinceIncarnation\x126\n" +
+	"\x06labels\x18\x05 \x03(\v2\x1e.quorate.v1.Member.LabelsEntryR\x06labels\x12\x1f\n" +
+	"\vapi_address\x18\x06 \x01(\tR\n" +
+	"apiAddress\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf7\x01\n" +
 	"\n" +
 	"Transition\x12\x18\n" +
 	"\asummary\x18\x01 \x01(\tR\asummary\x12)\n" +
@@ -1446,7 +1490,7 @@ const file_quorate_v1_common_proto_rawDesc = "" +
 	"\vObservation\x12\x1a\n" +
 	"\bobserver\x18\x01 \x01(\tR\bobserver\x12\x18\n" +
 	"\anetwork\x18\x02 \x01(\tR\anetwork\x12\x12\n" +
-	"\x04text\x18\x03 \x01(\tR\x04text\"\xfa\x02\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\"\x8c\x04\n" +
 	"\x04Node\x12\x1b\n" +
 	"\tnode_name\x18\x01 \x01(\tR\bnodeName\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x17\n" +
@@ -1458,7 +1502,13 @@ const file_quorate_v1_common_proto_rawDesc = "" +
 	"\x11since_incarnation\x18\b \x01(\x04R\x10sinceIncarnation\x12+\n" +
 	"\aview_id\x18\t \x01(\v2\x12.quorate.v1.ViewIdR\x06viewId\x12#\n" +
 	"\rself_distrust\x18\n" +
-	" \x01(\bR\fselfDistrust\"D\n" +
+	" \x01(\bR\fselfDistrust\x124\n" +
+	"\x06labels\x18\v \x03(\v2\x1c.quorate.v1.Node.LabelsEntryR\x06labels\x12\x1f\n" +
+	"\vapi_address\x18\f \x01(\tR\n" +
+	"apiAddress\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"D\n" +
 	"\x0eNetworkAddress\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\"\xd0\x02\n" +
@@ -1542,7 +1592,7 @@ func file_quorate_v1_common_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_common_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_quorate_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_quorate_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_quorate_v1_common_proto_goTypes = []any{
 	(ViewState)(0),                // 0: quorate.v1.ViewState
 	(CauseKind)(0),                // 1: quorate.v1.CauseKind
@@ -1561,8 +1611,10 @@ var file_quorate_v1_common_proto_goTypes = []any{
 	(*Link)(nil),                  // 14: quorate.v1.Link
 	(*Channel)(nil),               // 15: quorate.v1.Channel
 	(*Caller)(nil),                // 16: quorate.v1.Caller
-	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 18: google.protobuf.Duration
+	nil,                           // 17: quorate.v1.Member.LabelsEntry
+	nil,                           // 18: quorate.v1.Node.LabelsEntry
+	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 20: google.protobuf.Duration
 }
 var file_quorate_v1_common_proto_depIdxs = []int32{
 	6,  // 0: quorate.v1.ResponseHeader.view_id:type_name -> quorate.v1.ViewId
@@ -1570,27 +1622,29 @@ var file_quorate_v1_common_proto_depIdxs = []int32{
 	8,  // 2: quorate.v1.View.members:type_name -> quorate.v1.Member
 	6,  // 3: quorate.v1.View.parents:type_name -> quorate.v1.ViewId
 	9,  // 4: quorate.v1.View.transition:type_name -> quorate.v1.Transition
-	17, // 5: quorate.v1.View.commit_time:type_name -> google.protobuf.Timestamp
-	10, // 6: quorate.v1.Transition.causes:type_name -> quorate.v1.Cause
-	18, // 7: quorate.v1.Transition.settle_duration:type_name -> google.protobuf.Duration
-	18, // 8: quorate.v1.Transition.prepare_duration:type_name -> google.protobuf.Duration
-	1,  // 9: quorate.v1.Cause.kind:type_name -> quorate.v1.CauseKind
-	11, // 10: quorate.v1.Cause.observations:type_name -> quorate.v1.Observation
-	2,  // 11: quorate.v1.Node.state:type_name -> quorate.v1.NodeState
-	13, // 12: quorate.v1.Node.addresses:type_name -> quorate.v1.NetworkAddress
-	14, // 13: quorate.v1.Node.link:type_name -> quorate.v1.Link
-	6,  // 14: quorate.v1.Node.view_id:type_name -> quorate.v1.ViewId
-	3,  // 15: quorate.v1.Link.state:type_name -> quorate.v1.LinkState
-	15, // 16: quorate.v1.Link.channels:type_name -> quorate.v1.Channel
-	18, // 17: quorate.v1.Link.state_age:type_name -> google.protobuf.Duration
-	4,  // 18: quorate.v1.Channel.state:type_name -> quorate.v1.ChannelState
-	18, // 19: quorate.v1.Channel.round_trip_time:type_name -> google.protobuf.Duration
-	18, // 20: quorate.v1.Channel.hold:type_name -> google.protobuf.Duration
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	19, // 5: quorate.v1.View.commit_time:type_name -> google.protobuf.Timestamp
+	17, // 6: quorate.v1.Member.labels:type_name -> quorate.v1.Member.LabelsEntry
+	10, // 7: quorate.v1.Transition.causes:type_name -> quorate.v1.Cause
+	20, // 8: quorate.v1.Transition.settle_duration:type_name -> google.protobuf.Duration
+	20, // 9: quorate.v1.Transition.prepare_duration:type_name -> google.protobuf.Duration
+	1,  // 10: quorate.v1.Cause.kind:type_name -> quorate.v1.CauseKind
+	11, // 11: quorate.v1.Cause.observations:type_name -> quorate.v1.Observation
+	2,  // 12: quorate.v1.Node.state:type_name -> quorate.v1.NodeState
+	13, // 13: quorate.v1.Node.addresses:type_name -> quorate.v1.NetworkAddress
+	14, // 14: quorate.v1.Node.link:type_name -> quorate.v1.Link
+	6,  // 15: quorate.v1.Node.view_id:type_name -> quorate.v1.ViewId
+	18, // 16: quorate.v1.Node.labels:type_name -> quorate.v1.Node.LabelsEntry
+	3,  // 17: quorate.v1.Link.state:type_name -> quorate.v1.LinkState
+	15, // 18: quorate.v1.Link.channels:type_name -> quorate.v1.Channel
+	20, // 19: quorate.v1.Link.state_age:type_name -> google.protobuf.Duration
+	4,  // 20: quorate.v1.Channel.state:type_name -> quorate.v1.ChannelState
+	20, // 21: quorate.v1.Channel.round_trip_time:type_name -> google.protobuf.Duration
+	20, // 22: quorate.v1.Channel.hold:type_name -> google.protobuf.Duration
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_common_proto_init() }
@@ -1604,7 +1658,7 @@ func file_quorate_v1_common_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_common_proto_rawDesc), len(file_quorate_v1_common_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   12,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

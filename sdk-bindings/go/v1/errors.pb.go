@@ -108,12 +108,13 @@ const (
 	// Nothing was changed.
 	ErrorReason_ERROR_REASON_NAME_MISMATCH ErrorReason = 26
 	// FAILED_PRECONDITION: the barrier exists with different settings, or waits for a group to which the session does not
-	// belong. Nothing was changed.
+	// belong; or the session waits there with another name or value, or is still inside. Nothing was changed.
 	ErrorReason_ERROR_REASON_BARRIER_MISMATCH ErrorReason = 27
-	// NOT_FOUND: the barrier is empty, or this session has not joined it.
+	// NOT_FOUND: the barrier is empty, this session has not entered it, or another session has taken over its participant.
 	ErrorReason_ERROR_REASON_BARRIER_NOT_THERE ErrorReason = 28
-	// ABORTED: this generation of the barrier was broken, and nobody passed. The metadata "generation" has its number,
-	// and "why" the reason: "aborted", "overdue", "departed" or "forgotten".
+	// ABORTED: this generation of the barrier was broken, or went on without the caller. The metadata "generation" has
+	// its number, and "why" the reason: "aborted", "overdue", "departed", "late" or "forgotten". "participant" names who
+	// aborted or ended, and "missing" is a JSON array of the first 8 that were missing.
 	ErrorReason_ERROR_REASON_BARRIER_BROKEN ErrorReason = 29
 	// INVALID_ARGUMENT: the `request_id` was already used for a different request. Nothing was changed. Use a new one for
 	// each request.

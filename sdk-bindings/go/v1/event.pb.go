@@ -1097,6 +1097,9 @@ type WatchEventsRequest struct {
 	Kinds []EventKind `protobuf:"varint,2,rep,packed,name=kinds,proto3,enum=quorate.v1.EventKind" json:"kinds,omitempty"`
 	// Sends only names and barriers whose paths begin with this prefix: at most 1,024 bytes. Empty means all.
 	PathPrefix string `protobuf:"bytes,3,opt,name=path_prefix,json=pathPrefix,proto3" json:"path_prefix,omitempty"`
+	// True to get the views with `missed` too, such as those of the other side of a partition. The stream then has every
+	// view once, or a snapshot that tells of a gap.
+	WithMissedViews bool `protobuf:"varint,4,opt,name=with_missed_views,json=withMissedViews,proto3" json:"with_missed_views,omitempty"`
 	// True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
 	// `header.stale` says so in each message. A stream of only views, transitions and quorum always goes on, since it
 	// reports the loss.
@@ -1154,6 +1157,13 @@ func (x *WatchEventsRequest) GetPathPrefix() string {
 		return x.PathPrefix
 	}
 	return ""
+}
+
+func (x *WatchEventsRequest) GetWithMissedViews() bool {
+	if x != nil {
+		return x.WithMissedViews
+	}
+	return false
 }
 
 func (x *WatchEventsRequest) GetRequireQuorum() bool {
@@ -2589,12 +2599,13 @@ const file_quorate_v1_event_proto_rawDesc = "" +
 	"\x05stage\x18\x01 \x01(\x0e2\x19.quorate.v1.RecoveryStageR\x05stage\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\rR\x05level\x12\x16\n" +
 	"\x06leader\x18\x03 \x01(\tR\x06leader\x12/\n" +
-	"\x05since\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x05since\"\xa1\x01\n" +
+	"\x05since\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x05since\"\xcd\x01\n" +
 	"\x12WatchEventsRequest\x12\x16\n" +
 	"\x06cursor\x18\x01 \x01(\tR\x06cursor\x12+\n" +
 	"\x05kinds\x18\x02 \x03(\x0e2\x15.quorate.v1.EventKindR\x05kinds\x12\x1f\n" +
 	"\vpath_prefix\x18\x03 \x01(\tR\n" +
-	"pathPrefix\x12%\n" +
+	"pathPrefix\x12*\n" +
+	"\x11with_missed_views\x18\x04 \x01(\bR\x0fwithMissedViews\x12%\n" +
 	"\x0erequire_quorum\x18\x0f \x01(\bR\rrequireQuorum\"\x88\x03\n" +
 	"\x13WatchEventsResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x16\n" +

@@ -36,7 +36,7 @@ const (
 type EventServiceClient interface {
 	// Streams a snapshot first, then every event as it happens. Sends bookmarks while nothing happens.
 	//
-	// Views: the stream contains every view exactly once, even if it is resumed with a cursor at another agent.
+	// Views: as in MembershipService.WatchMembership, their causes add up to the members of the agent's view.
 	// TransitionStarted, ViewStable and Quorum describe only the answering node. A resumed stream repeats only those that
 	// still apply.
 	//
@@ -132,7 +132,7 @@ func (c *eventServiceClient) ListHistory(ctx context.Context, in *ListHistoryReq
 type EventServiceServer interface {
 	// Streams a snapshot first, then every event as it happens. Sends bookmarks while nothing happens.
 	//
-	// Views: the stream contains every view exactly once, even if it is resumed with a cursor at another agent.
+	// Views: as in MembershipService.WatchMembership, their causes add up to the members of the agent's view.
 	// TransitionStarted, ViewStable and Quorum describe only the answering node. A resumed stream repeats only those that
 	// still apply.
 	//

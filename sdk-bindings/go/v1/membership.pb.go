@@ -419,6 +419,9 @@ type WatchMembershipRequest struct {
 	// Interval at which to repeat the measurements of all nodes and links (round-trip time, loss, counters): 100 ms to 1
 	// h. If unset, a node is sent only when its state or that of its link changes.
 	FiguresInterval *durationpb.Duration `protobuf:"bytes,2,opt,name=figures_interval,json=figuresInterval,proto3" json:"figures_interval,omitempty"`
+	// True to get the views with `missed` too, such as those of the other side of a partition. The stream then has every
+	// view once, or a snapshot that tells of a gap.
+	WithMissedViews bool `protobuf:"varint,3,opt,name=with_missed_views,json=withMissedViews,proto3" json:"with_missed_views,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -465,6 +468,13 @@ func (x *WatchMembershipRequest) GetFiguresInterval() *durationpb.Duration {
 		return x.FiguresInterval
 	}
 	return nil
+}
+
+func (x *WatchMembershipRequest) GetWithMissedViews() bool {
+	if x != nil {
+		return x.WithMissedViews
+	}
+	return false
 }
 
 // One message of the WatchMembership stream.
@@ -614,7 +624,7 @@ type WatchMembershipResponse_Snapshot struct {
 }
 
 type WatchMembershipResponse_View struct {
-	// The answering node installed a view, or learned of an earlier one (View.missed).
+	// The answering node installed a view. With `with_missed_views`, also: it learned of an earlier one.
 	View *View `protobuf:"bytes,4,opt,name=view,proto3,oneof"`
 }
 
@@ -1277,10 +1287,11 @@ const file_quorate_v1_membership_proto_rawDesc = "" +
 	"\tnode_name\x18\x01 \x01(\tR\bnodeName\"k\n" +
 	"\x0fGetNodeResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12$\n" +
-	"\x04node\x18\x02 \x01(\v2\x10.quorate.v1.NodeR\x04node\"v\n" +
+	"\x04node\x18\x02 \x01(\v2\x10.quorate.v1.NodeR\x04node\"\xa2\x01\n" +
 	"\x16WatchMembershipRequest\x12\x16\n" +
 	"\x06cursor\x18\x01 \x01(\tR\x06cursor\x12D\n" +
-	"\x10figures_interval\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x0ffiguresInterval\"\x81\x04\n" +
+	"\x10figures_interval\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x0ffiguresInterval\x12*\n" +
+	"\x11with_missed_views\x18\x03 \x01(\bR\x0fwithMissedViews\"\x81\x04\n" +
 	"\x17WatchMembershipResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12<\n" +

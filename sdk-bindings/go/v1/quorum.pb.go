@@ -10,6 +10,7 @@ import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -263,7 +264,9 @@ func (x *Quorum) GetClusterUid() string {
 
 // Request message for GetQuorum.
 type GetQuorumRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// True to check only that the agent answers. The call then never blocks, and promises no `valid_duration`.
+	Probe         bool `protobuf:"varint,1,opt,name=probe,proto3" json:"probe,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -296,6 +299,13 @@ func (x *GetQuorumRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use GetQuorumRequest.ProtoReflect.Descriptor instead.
 func (*GetQuorumRequest) Descriptor() ([]byte, []int) {
 	return file_quorate_v1_quorum_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *GetQuorumRequest) GetProbe() bool {
+	if x != nil {
+		return x.Probe
+	}
+	return false
 }
 
 // Response message for GetQuorum.
@@ -401,9 +411,15 @@ type WatchQuorumResponse struct {
 	//
 	//	*WatchQuorumResponse_Quorum
 	//	*WatchQuorumResponse_Bookmark
-	Message       isWatchQuorumResponse_Message `protobuf_oneof:"message"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Message isWatchQuorumResponse_Message `protobuf_oneof:"message"`
+	// Time for which the node is guaranteed to have quorum, counted from the moment when it sent this message; unset
+	// without quorum.
+	ValidDuration *durationpb.Duration `protobuf:"bytes,4,opt,name=valid_duration,json=validDuration,proto3" json:"valid_duration,omitempty"`
+	// The end of `valid_duration` by the wall clock of the node. On the same machine, take the earlier of the two: then a
+	// message that you read late promises nothing.
+	ValidUntilTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=valid_until_time,json=validUntilTime,proto3" json:"valid_until_time,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *WatchQuorumResponse) Reset() {
@@ -464,6 +480,20 @@ func (x *WatchQuorumResponse) GetBookmark() *Bookmark {
 		if x, ok := x.Message.(*WatchQuorumResponse_Bookmark); ok {
 			return x.Bookmark
 		}
+	}
+	return nil
+}
+
+func (x *WatchQuorumResponse) GetValidDuration() *durationpb.Duration {
+	if x != nil {
+		return x.ValidDuration
+	}
+	return nil
+}
+
+func (x *WatchQuorumResponse) GetValidUntilTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ValidUntilTime
 	}
 	return nil
 }
@@ -1224,7 +1254,7 @@ var File_quorate_v1_quorum_proto protoreflect.FileDescriptor
 const file_quorate_v1_quorum_proto_rawDesc = "" +
 	"\n" +
 	"\x17quorate/v1/quorum.proto\x12\n" +
-	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x17quorate/v1/rights.proto\"\xcd\x02\n" +
+	"quorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x17quorate/v1/rights.proto\"\xcd\x02\n" +
 	"\x06Quorum\x12\x18\n" +
 	"\agranted\x18\x01 \x01(\bR\agranted\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12+\n" +
@@ -1235,16 +1265,19 @@ const file_quorate_v1_quorum_proto_rawDesc = "" +
 	"\x0emissing_voters\x18\a \x03(\tR\rmissingVoters\x12\x16\n" +
 	"\x06holder\x18\b \x01(\tR\x06holder\x12\x1f\n" +
 	"\vcluster_uid\x18\t \x01(\tR\n" +
-	"clusterUid\"\x12\n" +
-	"\x10GetQuorumRequest\"s\n" +
+	"clusterUid\"(\n" +
+	"\x10GetQuorumRequest\x12\x14\n" +
+	"\x05probe\x18\x01 \x01(\bR\x05probe\"s\n" +
 	"\x11GetQuorumResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12*\n" +
 	"\x06quorum\x18\x02 \x01(\v2\x12.quorate.v1.QuorumR\x06quorum\"\x14\n" +
-	"\x12WatchQuorumRequest\"\xb6\x01\n" +
+	"\x12WatchQuorumRequest\"\xbe\x02\n" +
 	"\x13WatchQuorumResponse\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.quorate.v1.ResponseHeaderR\x06header\x12,\n" +
 	"\x06quorum\x18\x02 \x01(\v2\x12.quorate.v1.QuorumH\x00R\x06quorum\x122\n" +
-	"\bbookmark\x18\x03 \x01(\v2\x14.quorate.v1.BookmarkH\x00R\bbookmarkB\t\n" +
+	"\bbookmark\x18\x03 \x01(\v2\x14.quorate.v1.BookmarkH\x00R\bbookmark\x12@\n" +
+	"\x0evalid_duration\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\rvalidDuration\x12D\n" +
+	"\x10valid_until_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x0evalidUntilTimeB\t\n" +
 	"\amessage\"\x9d\x01\n" +
 	"\x05Voter\x12\x1b\n" +
 	"\tnode_name\x18\x01 \x01(\tR\bnodeName\x12\x17\n" +
@@ -1360,6 +1393,7 @@ var file_quorate_v1_quorum_proto_goTypes = []any{
 	(*durationpb.Duration)(nil),     // 19: google.protobuf.Duration
 	(*ResponseHeader)(nil),          // 20: quorate.v1.ResponseHeader
 	(*Bookmark)(nil),                // 21: quorate.v1.Bookmark
+	(*timestamppb.Timestamp)(nil),   // 22: google.protobuf.Timestamp
 }
 var file_quorate_v1_quorum_proto_depIdxs = []int32{
 	18, // 0: quorate.v1.Quorum.view_id:type_name -> quorate.v1.ViewId
@@ -1370,34 +1404,36 @@ var file_quorate_v1_quorum_proto_depIdxs = []int32{
 	20, // 5: quorate.v1.WatchQuorumResponse.header:type_name -> quorate.v1.ResponseHeader
 	2,  // 6: quorate.v1.WatchQuorumResponse.quorum:type_name -> quorate.v1.Quorum
 	21, // 7: quorate.v1.WatchQuorumResponse.bookmark:type_name -> quorate.v1.Bookmark
-	20, // 8: quorate.v1.ListVotersResponse.header:type_name -> quorate.v1.ResponseHeader
-	7,  // 9: quorate.v1.ListVotersResponse.voters:type_name -> quorate.v1.Voter
-	1,  // 10: quorate.v1.ListVotersResponse.mode:type_name -> quorate.v1.VoterMode
-	1,  // 11: quorate.v1.SetVotersRequest.mode:type_name -> quorate.v1.VoterMode
-	20, // 12: quorate.v1.SetVotersResponse.header:type_name -> quorate.v1.ResponseHeader
-	20, // 13: quorate.v1.ExplainQuorumResponse.header:type_name -> quorate.v1.ResponseHeader
-	20, // 14: quorate.v1.FormClusterResponse.header:type_name -> quorate.v1.ResponseHeader
-	20, // 15: quorate.v1.ForceNewClusterResponse.header:type_name -> quorate.v1.ResponseHeader
-	2,  // 16: quorate.v1.ForceNewClusterResponse.quorum:type_name -> quorate.v1.Quorum
-	3,  // 17: quorate.v1.QuorumService.GetQuorum:input_type -> quorate.v1.GetQuorumRequest
-	5,  // 18: quorate.v1.QuorumService.WatchQuorum:input_type -> quorate.v1.WatchQuorumRequest
-	8,  // 19: quorate.v1.QuorumService.ListVoters:input_type -> quorate.v1.ListVotersRequest
-	10, // 20: quorate.v1.QuorumService.SetVoters:input_type -> quorate.v1.SetVotersRequest
-	12, // 21: quorate.v1.QuorumService.ExplainQuorum:input_type -> quorate.v1.ExplainQuorumRequest
-	14, // 22: quorate.v1.QuorumService.FormCluster:input_type -> quorate.v1.FormClusterRequest
-	16, // 23: quorate.v1.QuorumService.ForceNewCluster:input_type -> quorate.v1.ForceNewClusterRequest
-	4,  // 24: quorate.v1.QuorumService.GetQuorum:output_type -> quorate.v1.GetQuorumResponse
-	6,  // 25: quorate.v1.QuorumService.WatchQuorum:output_type -> quorate.v1.WatchQuorumResponse
-	9,  // 26: quorate.v1.QuorumService.ListVoters:output_type -> quorate.v1.ListVotersResponse
-	11, // 27: quorate.v1.QuorumService.SetVoters:output_type -> quorate.v1.SetVotersResponse
-	13, // 28: quorate.v1.QuorumService.ExplainQuorum:output_type -> quorate.v1.ExplainQuorumResponse
-	15, // 29: quorate.v1.QuorumService.FormCluster:output_type -> quorate.v1.FormClusterResponse
-	17, // 30: quorate.v1.QuorumService.ForceNewCluster:output_type -> quorate.v1.ForceNewClusterResponse
-	24, // [24:31] is the sub-list for method output_type
-	17, // [17:24] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	19, // 8: quorate.v1.WatchQuorumResponse.valid_duration:type_name -> google.protobuf.Duration
+	22, // 9: quorate.v1.WatchQuorumResponse.valid_until_time:type_name -> google.protobuf.Timestamp
+	20, // 10: quorate.v1.ListVotersResponse.header:type_name -> quorate.v1.ResponseHeader
+	7,  // 11: quorate.v1.ListVotersResponse.voters:type_name -> quorate.v1.Voter
+	1,  // 12: quorate.v1.ListVotersResponse.mode:type_name -> quorate.v1.VoterMode
+	1,  // 13: quorate.v1.SetVotersRequest.mode:type_name -> quorate.v1.VoterMode
+	20, // 14: quorate.v1.SetVotersResponse.header:type_name -> quorate.v1.ResponseHeader
+	20, // 15: quorate.v1.ExplainQuorumResponse.header:type_name -> quorate.v1.ResponseHeader
+	20, // 16: quorate.v1.FormClusterResponse.header:type_name -> quorate.v1.ResponseHeader
+	20, // 17: quorate.v1.ForceNewClusterResponse.header:type_name -> quorate.v1.ResponseHeader
+	2,  // 18: quorate.v1.ForceNewClusterResponse.quorum:type_name -> quorate.v1.Quorum
+	3,  // 19: quorate.v1.QuorumService.GetQuorum:input_type -> quorate.v1.GetQuorumRequest
+	5,  // 20: quorate.v1.QuorumService.WatchQuorum:input_type -> quorate.v1.WatchQuorumRequest
+	8,  // 21: quorate.v1.QuorumService.ListVoters:input_type -> quorate.v1.ListVotersRequest
+	10, // 22: quorate.v1.QuorumService.SetVoters:input_type -> quorate.v1.SetVotersRequest
+	12, // 23: quorate.v1.QuorumService.ExplainQuorum:input_type -> quorate.v1.ExplainQuorumRequest
+	14, // 24: quorate.v1.QuorumService.FormCluster:input_type -> quorate.v1.FormClusterRequest
+	16, // 25: quorate.v1.QuorumService.ForceNewCluster:input_type -> quorate.v1.ForceNewClusterRequest
+	4,  // 26: quorate.v1.QuorumService.GetQuorum:output_type -> quorate.v1.GetQuorumResponse
+	6,  // 27: quorate.v1.QuorumService.WatchQuorum:output_type -> quorate.v1.WatchQuorumResponse
+	9,  // 28: quorate.v1.QuorumService.ListVoters:output_type -> quorate.v1.ListVotersResponse
+	11, // 29: quorate.v1.QuorumService.SetVoters:output_type -> quorate.v1.SetVotersResponse
+	13, // 30: quorate.v1.QuorumService.ExplainQuorum:output_type -> quorate.v1.ExplainQuorumResponse
+	15, // 31: quorate.v1.QuorumService.FormCluster:output_type -> quorate.v1.FormClusterResponse
+	17, // 32: quorate.v1.QuorumService.ForceNewCluster:output_type -> quorate.v1.ForceNewClusterResponse
+	26, // [26:33] is the sub-list for method output_type
+	19, // [19:26] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_quorum_proto_init() }

@@ -47,8 +47,10 @@ type QuorumServiceClient interface {
 	// Streams the quorum status of the answering node: the current status first, then every change. Sends bookmarks while
 	// nothing changes.
 	//
-	// A loss is sent when the node's lease has expired, which is before any other view can get quorum. The stream ends
-	// only when the client cancels the call, or with STOPPING when the agent stops. Errors: LIMIT_REACHED.
+	// While the node has quorum, each message promises that for `valid_duration`, and the next one comes after a third of
+	// that time. Stop when the last promise is over, whether or not a message says so: no view without this node has quorum
+	// before that. The stream ends only when the client cancels the call, or with STOPPING when the agent stops. Errors:
+	// LIMIT_REACHED.
 	WatchQuorum(ctx context.Context, in *WatchQuorumRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchQuorumResponse], error)
 	// Returns the voters and how they are chosen, as far as the answering node knows.
 	//
@@ -199,8 +201,10 @@ type QuorumServiceServer interface {
 	// Streams the quorum status of the answering node: the current status first, then every change. Sends bookmarks while
 	// nothing changes.
 	//
-	// A loss is sent when the node's lease has expired, which is before any other view can get quorum. The stream ends
-	// only when the client cancels the call, or with STOPPING when the agent stops. Errors: LIMIT_REACHED.
+	// While the node has quorum, each message promises that for `valid_duration`, and the next one comes after a third of
+	// that time. Stop when the last promise is over, whether or not a message says so: no view without this node has quorum
+	// before that. The stream ends only when the client cancels the call, or with STOPPING when the agent stops. Errors:
+	// LIMIT_REACHED.
 	WatchQuorum(*WatchQuorumRequest, grpc.ServerStreamingServer[WatchQuorumResponse]) error
 	// Returns the voters and how they are chosen, as far as the answering node knows.
 	//
