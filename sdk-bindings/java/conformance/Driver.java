@@ -16,6 +16,7 @@ import io.quorate.ElectionOptions;
 import io.quorate.Lock;
 import io.quorate.LockOptions;
 import io.quorate.QuorateException;
+import io.quorate.QuorumLease;
 import io.quorate.Session;
 import io.quorate.SessionOptions;
 import io.quorate.Token;
@@ -63,6 +64,7 @@ final class Driver {
     private record Made<T>(boolean keepsPlace, T object) {}
 
     private final Map<String, Client> clients = new ConcurrentHashMap<>();
+    private final Map<String, QuorumLease> quorums = new ConcurrentHashMap<>();
     private final Map<String, Session> sessions = new ConcurrentHashMap<>();
     private final Map<Place, Made<Lock>> locks = new ConcurrentHashMap<>();
     private final Map<Place, Token> tokens = new ConcurrentHashMap<>();
@@ -94,6 +96,11 @@ final class Driver {
                                 .toList());
             case "sites" -> sites(args);
             case "quorum" -> quorum(args);
+            case "await_quorum" -> awaitQuorum(args);
+            case "has_quorum" ->
+                Map.of("valid", quorums.get(text(args, "quorum")).isValid());
+            case "quorum_lost" -> done(quorums.get(text(args, "quorum"))::waitLost);
+            case "close_quorum" -> done(quorums.get(text(args, "quorum"))::close);
             case "open_session" -> openSession(args);
             case "resume_session" -> begun(args, client(args).resumeSession(text(args, "token")));
             case "detach_session" -> Map.of("token", session(args).detach());
@@ -133,17 +140,8 @@ final class Driver {
             case "end_session" ->
                 done(() -> client(args).endSession(text(args, "session_id"), is(args, "release_now")));
             case "end_reservation" -> endReservation(args);
-            case "enter" ->
-                Map.of(
-                        "generation",
-                        barrier(args)
-                                .enter(
-                                        timeout(args),
-                                        given(args, "generation")
-                                                .map(JsonElement::getAsLong)
-                                                .orElse(0L)));
-            case "leave" -> Map.of("generation", barrier(args).leave(timeout(args)));
-            case "abort" -> Map.of("generation", barrier(args).abort(text(args, "reason")));
+            case "enter", "meet", "leave", "leave_with_result", "abort" ->
+                BarrierSteps.carryOut(barrier(args), op, args);
             case "barrier" -> barrierShown(args);
             case "watch" -> watch(args);
             case "next" -> next(args);
@@ -213,6 +211,12 @@ final class Driver {
                 answer.getQuorum().getGranted(),
                 "epoch",
                 answer.getQuorum().getEpoch());
+    }
+
+    private Map<String, Object> awaitQuorum(JsonObject args) {
+        QuorumLease lease = client(args).awaitQuorum(timeout(args));
+        quorums.put(text(args, "quorum"), lease);
+        return Map.of("epoch", lease.epoch());
     }
 
     private Map<String, Object> openSession(JsonObject args) {
@@ -500,6 +504,8 @@ final class Driver {
                         "members",
                         "group",
                         "least",
+                        "most",
+                        "last_call",
                         "double",
                         "departure",
                         "deadline",
@@ -523,6 +529,11 @@ final class Driver {
         BarrierOptions.Builder options;
         if (args.has("count")) {
             options = BarrierOptions.count(args.get("count").getAsInt());
+        } else if (args.has("most")) {
+            options = BarrierOptions.rendezvous(
+                    given(args, "least").map(JsonElement::getAsInt).orElse(1),
+                    args.get("most").getAsInt(),
+                    given(args, "last_call").map(Driver::seconds).orElse(Duration.ZERO));
         } else if (args.has("group")) {
             options = BarrierOptions.group(
                     text(args, "group"),
@@ -567,7 +578,7 @@ final class Driver {
         return args.get(name).getAsString();
     }
 
-    private static Duration timeout(JsonObject args) {
+    static Duration timeout(JsonObject args) {
         return given(args, "timeout").map(Driver::seconds).orElse(null);
     }
 

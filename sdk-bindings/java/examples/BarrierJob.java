@@ -36,7 +36,13 @@ final class BarrierJob {
             Barrier gate = session.barrier("examples/job", plan);
             for (int step = 1; step <= 3; step++) {
                 gate.enter();
-                System.out.println(name + ": step " + step);
+                try {
+                    System.out.println(name + ": step " + step);
+                } catch (RuntimeException failed) {
+                    // The other parts must not take a step that failed for done.
+                    gate.abort("failed with " + failed.getClass().getSimpleName());
+                    throw failed;
+                }
                 gate.leave();
             }
         }

@@ -4,6 +4,7 @@ import io.quorate.v1.BarrierPlan;
 import io.quorate.v1.DeparturePolicy;
 import io.quorate.v1.GroupParties;
 import io.quorate.v1.MemberParties;
+import io.quorate.v1.RendezvousParties;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Objects;
@@ -21,7 +22,7 @@ public final class BarrierOptions {
     }
 
     /**
-     * Waits for a number of sessions.
+     * Waits for a number of sessions. Further ones wait for the next generation.
      *
      * @param sessions the number
      * @return a builder
@@ -51,6 +52,36 @@ public final class BarrierOptions {
     public static Builder group(String name, int least) {
         GroupParties.Builder group = GroupParties.newBuilder().setName(name).setLeast(least);
         return new Builder(BarrierPlan.newBuilder().setGroup(group));
+    }
+
+    /**
+     * As {@link #rendezvous(int, int, Duration)}, without a last call.
+     *
+     * @param least the minimum number of participants, 1 or more
+     * @param most the maximum number of participants; further ones wait as spares
+     * @return a builder
+     */
+    public static Builder rendezvous(int least, int most) {
+        return rendezvous(least, most, Duration.ZERO);
+    }
+
+    /**
+     * Waits for a number of sessions that may change. Each generation waits for the participants of the last one whose
+     * sessions live, and takes in newcomers.
+     *
+     * @param least the minimum number of participants, 1 or more
+     * @param most the maximum number of participants; further ones wait as spares
+     * @param lastCall how long to wait for further arrivals once {@code least} are there; applies to the first
+     *     generation, and after the loss of a participant
+     * @return a builder
+     */
+    public static Builder rendezvous(int least, int most, Duration lastCall) {
+        RendezvousParties.Builder parties =
+                RendezvousParties.newBuilder().setLeast(least).setMost(most);
+        if (!lastCall.isZero()) {
+            parties.setLastCall(Spans.toProto(lastCall));
+        }
+        return new Builder(BarrierPlan.newBuilder().setRendezvous(parties));
     }
 
     /** {@return the settings, as the type of the schema} */
@@ -91,7 +122,7 @@ public final class BarrierOptions {
         }
 
         /**
-         * What happens if a participant leaves before all have arrived. Default: the generation is broken.
+         * What happens if the session of a participant ends while it waits, or while it is inside a double barrier. A rendezvous ignores it, and goes on. Default: the generation is broken.
          *
          * @param policy what happens
          * @return this builder

@@ -197,6 +197,37 @@ public final class Client implements AutoCloseable {
     }
 
     /**
+     * Waits without a limit until the node of the first endpoint has quorum. See {@link #awaitQuorum(Duration)}.
+     *
+     * @return the lease; close it
+     */
+    public QuorumLease awaitQuorum() {
+        return awaitQuorum(null);
+    }
+
+    /**
+     * Waits until the node of the first endpoint has quorum, also while its agent is down. Never asks another endpoint:
+     * the quorum of another node says nothing about this one.
+     *
+     * @param timeout maximum time to wait; null for no limit
+     * @return a lease that lasts as long as the node certainly has quorum; close it
+     * @throws QuorateException.DeadlineExceeded the node had no quorum in time
+     */
+    public QuorumLease awaitQuorum(Duration timeout) {
+        return Futures.await(awaitQuorumAsync(timeout));
+    }
+
+    /**
+     * As {@link #awaitQuorum(Duration)}, without blocking.
+     *
+     * @param timeout maximum time to wait; null for no limit
+     * @return completes with the lease
+     */
+    public CompletableFuture<QuorumLease> awaitQuorumAsync(Duration timeout) {
+        return QuorumLease.open(pool, timeout);
+    }
+
+    /**
      * Opens a session with a time to live of 10 s, and keeps it alive. See {@link #openSession(SessionOptions)}.
      *
      * @return the session

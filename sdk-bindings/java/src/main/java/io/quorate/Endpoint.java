@@ -81,6 +81,16 @@ final class Endpoint {
         return requireQuorum ? Staleness.requiringQuorum(ready()) : ready();
     }
 
+    /**
+     * Makes later calls use a new connection, because this one may be dead. Calls under way continue. A connection that
+     * is still being made stays, because its link may be slow.
+     */
+    synchronized void replaceConnection() {
+        if (channel.getState(false) == ConnectivityState.READY) {
+            channel.enterIdle();
+        }
+    }
+
     /** Ends all calls. Returns the channels, whose end the caller may await. */
     synchronized List<ManagedChannel> shutdown() {
         List<ManagedChannel> all = new ArrayList<>(replaced);

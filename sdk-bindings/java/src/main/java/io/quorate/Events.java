@@ -32,6 +32,7 @@ public final class Events {
         WatchEventsRequest request = WatchEventsRequest.newBuilder()
                 .addAllKinds(kinds)
                 .setPathPrefix(pathPrefix)
+                .setWithMissedViews(options.withMissedViews())
                 .build();
         return new Watch<>(
                 pool,

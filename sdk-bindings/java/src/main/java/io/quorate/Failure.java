@@ -132,11 +132,11 @@ final class Failure {
 
     /** Whether every agent would refuse the call in the same way, now and later. */
     boolean isFinal() {
-        return isFinal(answer.code()) && !keyRenewed;
+        return isFinal(answer.code(), answer.reason()) && !keyRenewed;
     }
 
-    static boolean isFinal(Status.Code code) {
-        return FINAL.contains(code);
+    static boolean isFinal(Status.Code code, Optional<String> reason) {
+        return FINAL.contains(code) || reason.equals(Optional.of("BARRIER_BROKEN"));
     }
 
     /** Whether an agent has refused the request. UNIMPLEMENTED has no reason, but the method has not run. */

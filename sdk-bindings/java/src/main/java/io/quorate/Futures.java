@@ -1,6 +1,7 @@
 package io.quorate;
 
 import com.google.common.util.concurrent.ListenableFuture;
+import io.quorate.QuorateException.DeadlineExceeded;
 import io.quorate.QuorateException.Interrupted;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -75,6 +76,22 @@ final class Futures {
             }
         });
         return outer;
+    }
+
+    /** Makes a future with the result of a call, in which {@code explain} replaces a timeout. Cancelling it cancels the call. */
+    static <T> CompletableFuture<T> explained(
+            CompletableFuture<T> call, Function<DeadlineExceeded, CompletableFuture<DeadlineExceeded>> explain) {
+        CompletableFuture<T> own =
+                call instanceof OfCall<T> known ? new OfCall<>(known.uncertainty) : new CompletableFuture<>();
+        call.whenComplete((answer, error) -> {
+            switch (error) {
+                case null -> own.complete(answer);
+                case DeadlineExceeded late -> explain.apply(late).thenAccept(own::completeExceptionally);
+                default -> own.completeExceptionally(error);
+            }
+        });
+        own.whenComplete((answer, error) -> call.cancel(false));
+        return own;
     }
 
     /** Calls a function with an answer before anybody else gets the answer. */

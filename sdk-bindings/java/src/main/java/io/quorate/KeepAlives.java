@@ -23,6 +23,7 @@ final class KeepAlives {
     private final Rotation rotation;
     private final KeyRetry retry;
     private Future<?> timer = CompletableFuture.completedFuture(null);
+    private Future<?> listening = CompletableFuture.completedFuture(null);
     private Stream stream;
 
     /**
@@ -57,13 +58,13 @@ final class KeepAlives {
 
     private void next() {
         Rotation.Step step = rotation.step();
-        timer = pool.schedule(() -> open(pool.endpoint(step.index())), Math.min(step.pause(), pace));
+        timer = pool.schedule(() -> open(step.index()), Math.min(step.pause(), pace));
     }
 
-    private void open(Endpoint endpoint) {
+    private void open(int index) {
         retry.begin();
         try {
-            stream = new Stream(endpoint);
+            stream = new Stream(index);
             stream.begin();
         } catch (RuntimeException thrown) {
             Log.thrown("an interceptor", thrown);
@@ -74,6 +75,7 @@ final class KeepAlives {
     }
 
     private void drop() {
+        listening.cancel(false);
         if (stream != null) {
             stream.call.cancel("not needed any more", null);
             stream = null;
@@ -83,12 +85,14 @@ final class KeepAlives {
     /** The stream to one agent. */
     private final class Stream extends ClientCall.Listener<KeepAliveResponse> {
         private final Endpoint endpoint;
+        private final Probe probe;
         private final ClientCall<KeepAliveRequest, KeepAliveResponse> call;
         private Moment sent;
         private boolean asked;
 
-        Stream(Endpoint endpoint) {
-            this.endpoint = endpoint;
+        Stream(int index) {
+            this.endpoint = pool.endpoint(index);
+            this.probe = pool.probe(index);
             this.call = endpoint.ready().newCall(SessionServiceGrpc.getKeepAliveMethod(), CallOptions.DEFAULT);
         }
 
@@ -104,28 +108,16 @@ final class KeepAlives {
             asked = true;
             call.request(1);
             call.sendMessage(sign);
-            timer = pace > 2 * AgentProbes.PACE
-                    ? pool.schedule(this::doubt, AgentProbes.PACE)
-                    : pool.schedule(this::leave, pace);
+            timer = pool.schedule(this::leave, pace);
+            listening = probe.listen(Probe.PACE, this::probed);
         }
 
-        /**
-         * Handles a late answer: leaves the agent at once if it does not respond at all, and otherwise when the next
-         * keepalive is due.
-         */
-        private void doubt() {
-            Moment given = sent;
-            pool.probes().of(endpoint).thenAccept(state -> {
-                if (stream != this || !asked || sent != given) {
-                    return;
-                }
-                if (state != AgentProbes.State.SILENT) {
-                    timer = pool.schedule(this::leave, Math.max(0, pace - given.elapsed()));
-                } else {
-                    Log.goesOn("a session", Failure.silence(endpoint.name()).tried());
-                    leave();
-                }
-            });
+        /** Leaves an agent that does not respond at all. Any other has time until the next keepalive is due. */
+        private void probed(Probe.State state) {
+            if (state == Probe.State.SILENT) {
+                Log.goesOn("a session", Failure.silence(endpoint.name()).tried());
+                leave();
+            }
         }
 
         /** Continues at the next agent. */
@@ -145,6 +137,7 @@ final class KeepAlives {
                 return;
             }
             asked = false;
+            listening.cancel(false);
             timer.cancel(false);
             heard.accept(sent);
             rotation.reset();
@@ -158,8 +151,7 @@ final class KeepAlives {
             }
             Failure failure = retry.judge(new Failure(endpoint.name(), status, trailers));
             if (failure.isFinal()) {
-                timer.cancel(false);
-                stream = null;
+                stop();
                 over.accept(failure.refused());
             } else {
                 Log.goesOn("a session", failure.tried());

@@ -103,7 +103,8 @@ public final class Membership {
      * @return the watch
      */
     public Watch<WatchMembershipResponse> watch(WatchOptions options, Duration figuresInterval) {
-        WatchMembershipRequest.Builder request = WatchMembershipRequest.newBuilder();
+        WatchMembershipRequest.Builder request =
+                WatchMembershipRequest.newBuilder().setWithMissedViews(options.withMissedViews());
         if (figuresInterval != null) {
             request.setFiguresInterval(Spans.toProto(figuresInterval));
         }

@@ -5,6 +5,12 @@ package io.quorate;
  * but can be set. The longer of the two times counts, so that a time never seems shorter than it was.
  */
 record Moment(long monotonicNanos, long wallMillis) {
+    /**
+     * Longest sleep of a wait, in nanoseconds. Timers do not count a suspension of the machine, so the clock is read
+     * this often.
+     */
+    static final long LOOK = 1_000_000_000;
+
     static Moment now() {
         return new Moment(System.nanoTime(), System.currentTimeMillis());
     }

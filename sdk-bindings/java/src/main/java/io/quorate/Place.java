@@ -2,6 +2,7 @@ package io.quorate;
 
 import com.google.common.util.concurrent.ListenableFuture;
 import io.quorate.LocalQueues.QueueEntry;
+import io.quorate.QuorateException.BarrierBroken;
 import io.quorate.QuorateException.Closed;
 import io.quorate.QuorateException.DeadlineExceeded;
 import io.quorate.QuorateException.Interrupted;
@@ -20,6 +21,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Future;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Supplier;
 
@@ -54,6 +56,7 @@ final class Place {
     private final LocalQueues.Key key;
     private final boolean shared;
     private final Function<Optional<Token>, Request<?>> departure;
+    private final Supplier<String> obstacle;
 
     /** Null if the object has no place. */
     private volatile QueueEntry entry;
@@ -73,12 +76,23 @@ final class Place {
      * @param departure makes the call that releases a grant with this token; without a token, it releases any grant
      */
     Place(Session session, LocalQueues.Key key, boolean shared, Function<Optional<Token>, Request<?>> departure) {
+        this(session, key, shared, departure, () -> "others hold it");
+    }
+
+    /** As the other constructor; {@code obstacle} says why the agents have not granted the path in time. */
+    Place(
+            Session session,
+            LocalQueues.Key key,
+            boolean shared,
+            Function<Optional<Token>, Request<?>> departure,
+            Supplier<String> obstacle) {
         this.session = session;
         this.pool = session.pool();
         this.queues = session.queues();
         this.key = key;
         this.shared = shared;
         this.departure = departure;
+        this.obstacle = obstacle;
     }
 
     /** {@return the token of the grant; empty if there is none} */
@@ -220,7 +234,7 @@ final class Place {
             if (error == null || error instanceof Closed || (isFinal(error) && !(error instanceof RequestForgotten))) {
                 left.complete(null);
             } else {
-                insist(request, token).thenRun(() -> left.complete(null));
+                insist(request, token, refusal -> {}).thenRun(() -> left.complete(null));
             }
             if (error == null) {
                 result.complete(null);
@@ -234,13 +248,18 @@ final class Place {
      * Repeats a release until an agent answers. If the cluster has forgotten its request, a new one takes its place.
      * That cannot end a later grant, because the path stays in the local queue until the release has ended.
      *
+     * @param refused gets the error if there is one
      * @return completes with whether the session had a grant or a place
      */
-    private CompletableFuture<Boolean> insist(Request<?> request, Optional<Token> token) {
+    private CompletableFuture<Boolean> insist(Request<?> request, Optional<Token> token, Consumer<Throwable> refused) {
         return session.untilOver(pool.insist(request))
-                .handle((answer, error) -> error instanceof RequestForgotten
-                        ? insist(departure.apply(token), token)
-                        : CompletableFuture.completedFuture(error == null))
+                .handle((answer, error) -> {
+                    if (error instanceof RequestForgotten) {
+                        return insist(departure.apply(token), token, refused);
+                    }
+                    Optional.ofNullable(error).ifPresent(refused);
+                    return CompletableFuture.completedFuture(error == null);
+                })
                 .thenCompose(next -> next);
     }
 
@@ -252,7 +271,7 @@ final class Place {
     }
 
     private static boolean isFinal(Throwable error) {
-        return error instanceof Refused refused && Failure.isFinal(refused.code());
+        return error instanceof Refused refused && Failure.isFinal(refused.code(), refused.reason());
     }
 
     /** One call that waits. */
@@ -335,9 +354,8 @@ final class Place {
         }
 
         private NotGranted notGranted(List<Tried> tried) {
-            String others = key.kind() == LocalQueues.Kind.BARRIER ? "others are missing" : "others hold it";
             String ahead = "another part of this program is ahead in the same session";
-            String cause = mine == null || !mine.hasBegun() ? ahead : others;
+            String cause = mine == null || !mine.hasBegun() ? ahead : obstacle.get();
             return new NotGranted(key.path(), cause, manner.timeout, tried);
         }
 
@@ -439,7 +457,7 @@ final class Place {
                 return CompletableFuture.completedFuture(false);
             }
             Request<?> request = departure.apply(Optional.empty());
-            CompletableFuture<Boolean> left = insist(request, Optional.empty())
+            CompletableFuture<Boolean> left = insist(request, Optional.empty(), this::noteBroken)
                     .thenCompose(had -> had || queues.refusal().isPresent()
                             ? CompletableFuture.completedFuture(had)
                             : again(request));
@@ -464,9 +482,17 @@ final class Place {
                         if (error == null && passes && result.complete(answer)) {
                             return CompletableFuture.completedFuture(false);
                         }
-                        return insist(leave, Optional.empty()).thenApply(had -> false);
+                        noteBroken(error);
+                        return insist(leave, Optional.empty(), this::noteBroken).thenApply(had -> false);
                     })
                     .thenCompose(next -> next);
+        }
+
+        /** Agents report a broken generation only once, so that takes the place of a timeout. */
+        private void noteBroken(Throwable error) {
+            if (error instanceof BarrierBroken && why instanceof DeadlineExceeded) {
+                why = error;
+            }
         }
 
         private void tell(boolean had) {

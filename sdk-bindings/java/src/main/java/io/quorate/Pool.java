@@ -57,7 +57,7 @@ final class Pool {
     private final ExecutorService lookups = new ThreadPoolExecutor(
             0, Integer.MAX_VALUE, 1, TimeUnit.SECONDS, new SynchronousQueue<>(), daemon("quorate lookup"));
     private final Set<Part> parts = ConcurrentHashMap.newKeySet();
-    private final AgentProbes pulse = new AgentProbes(loop);
+    private final List<Probe> probes = new ArrayList<>();
     private volatile int preferred;
     private volatile boolean closed;
 
@@ -76,6 +76,7 @@ final class Pool {
             Optional<PlaintextGuard> needed = hasAccountKey && tls.isEmpty() ? guard : Optional.empty();
             Endpoint.Shared shared = new Endpoint.Shared(options, tls, key, needed, loop, lookups);
             for (String name : options.endpoints()) {
+                probes.add(new Probe(this, endpoints.size()));
                 endpoints.add(new Endpoint(name, shared));
             }
         } catch (BadOptions bad) {
@@ -117,15 +118,15 @@ final class Pool {
     }
 
     /** Lets later calls start at another endpoint than this one, which does not respond. */
-    private void avoid(int index) {
+    void avoid(int index) {
         if (preferred == index) {
             preferred = (index + 1) % endpoints.size();
         }
     }
 
-    /** The probes of agents that calls wait for. */
-    AgentProbes probes() {
-        return pulse;
+    /** The probe that all watches and waiting calls of an endpoint share. */
+    Probe probe(int index) {
+        return probes.get(index);
     }
 
     /**
@@ -135,7 +136,7 @@ final class Pool {
      * @return the search; after it is cancelled, it changes and calls nothing
      */
     Future<?> search(Route route, long timeout, Consumer<Boolean> then) {
-        CompletableFuture<OptionalInt> search = pulse.findCurrent(endpoints, route.index(), timeout);
+        CompletableFuture<OptionalInt> search = Probe.findCurrent(probes, route.index(), timeout);
         // A task of its own, so that the caller has the future before anything is called.
         CompletableFuture<Void> pending = new CompletableFuture<>();
         search.thenAccept(found -> execute(() -> {
@@ -333,37 +334,29 @@ final class Pool {
                 pending = asked;
                 asked.addListener(() -> answered(attempt.index(), asked, delivery), pool.loop);
                 if (waits) {
-                    look(attempt.index(), asked, Math.min(AgentProbes.PACE, attempt.timeout() / 2));
+                    // The error of a call with a short timeout also says whether its agent responded.
+                    long after = Math.min(Probe.PACE, attempt.timeout() / 3);
+                    look = pool.probe(attempt.index()).listen(after, state -> probed(attempt.index(), asked, state));
                 }
             } catch (RuntimeException | LinkageError failed) {
                 result.completeExceptionally(failed);
             }
         }
 
-        /**
-         * Probes the agent repeatedly, starting after a time in nanoseconds. Moves on to the next agent if it does not
-         * respond, and to a current agent if it is stale.
-         */
-        private void look(int index, Future<T> asked, long after) {
-            look = pool.schedule(
-                    () -> pool.pulse.of(pool.endpoint(index)).thenAccept(state -> {
-                        if (pending != asked || asked.isDone()) {
-                            return;
-                        }
-                        boolean answers = state != AgentProbes.State.SILENT;
-                        plan.heard(answers);
-                        if (state == AgentProbes.State.STALE) {
-                            leaveStale(index, asked);
-                        }
-                        if (answers) {
-                            look(index, asked, AgentProbes.PACE);
-                        } else {
-                            pending = null;
-                            asked.cancel(true);
-                            failed(index, Failure.silence(pool.endpoint(index).name()));
-                        }
-                    }),
-                    after);
+        /** Moves on to the next agent if this one does not respond, and to a current agent if it is stale. */
+        private void probed(int index, Future<T> asked, Probe.State state) {
+            if (asked.isDone()) {
+                return;
+            }
+            plan.heard(state != Probe.State.SILENT);
+            if (state == Probe.State.STALE) {
+                leaveStale(index, asked);
+            } else if (state == Probe.State.SILENT) {
+                pending = null;
+                asked.cancel(true);
+                look.cancel(false);
+                failed(index, Failure.silence(pool.endpoint(index).name()));
+            }
         }
 
         /** Moves a call that has fallen back, if another agent is current. */

@@ -173,7 +173,7 @@ public class QuorateException extends RuntimeException {
             this("no answer within " + Spans.text(limit) + ": " + NotDone.list(tried), limit, tried, heard);
         }
 
-        private DeadlineExceeded(String text, Duration limit, List<Tried> tried, boolean heard) {
+        DeadlineExceeded(String text, Duration limit, List<Tried> tried, boolean heard) {
             super(text, tried);
             this.limit = limit;
             this.heard = heard;
@@ -312,6 +312,12 @@ public class QuorateException extends RuntimeException {
             return known("NAME_NOT_HELD", "this object does not hold '" + path + "'", Map.of());
         }
 
+        static Refused noResult(String path, long generation) {
+            String text = "'" + path + "' was passed, but generation " + generation
+                    + " has no result: results need all agents at 0.5.0 or later, or the generation is too old";
+            return known("CLUSTER_STATE", text, Map.of());
+        }
+
         static Refused ended() {
             return known("SESSION_ENDED", "the session was closed by this program", Map.of());
         }
@@ -429,7 +435,7 @@ public class QuorateException extends RuntimeException {
 
     /**
      * The state of the cluster does not allow the call; the metadata {@code state} names the state. Nothing was
-     * changed.
+     * changed, unless {@link Barrier#meet(Duration, MeetOptions)} says that the barrier was passed.
      */
     public static final class ClusterState extends Refused {
         private ClusterState(Answer answer) {
@@ -565,7 +571,13 @@ public class QuorateException extends RuntimeException {
         }
     }
 
-    /** This generation of the barrier was broken, and nobody passed. The metadata {@code why} has the reason. */
+    /**
+     * This generation of the barrier was broken: nobody passed, or nobody left without an error.
+     *
+     * <p>The metadata has {@code generation}, {@code why} ({@code aborted}, {@code overdue}, {@code departed},
+     * {@code late} or {@code forgotten}), {@code participant} (who aborted or ended; may be absent), and
+     * {@code missing} (a JSON array of the first 8 names).
+     */
     public static final class BarrierBroken extends Refused {
         private BarrierBroken(Answer answer) {
             super(answer);

@@ -49,6 +49,11 @@ final class Resume {
         return List.copyOf(tried.values());
     }
 
+    /** Whether an endpoint has not failed since the last message. */
+    boolean isFirstRound(String endpoint) {
+        return !tried.containsKey(endpoint);
+    }
+
     /** Records that a stream is being opened. */
     void opened() {
         opened = System.nanoTime();

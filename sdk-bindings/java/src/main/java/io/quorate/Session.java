@@ -32,12 +32,6 @@ import java.util.function.Consumer;
  * against a pause between the check and the write.
  */
 public final class Session implements AutoCloseable {
-    /**
-     * Longest sleep of a wait, in nanoseconds. Timers do not count a suspension of the machine, so the clock is read
-     * this often.
-     */
-    private static final long LOOK = 1_000_000_000;
-
     private final Pool pool;
     private final String token;
     private final String id;
@@ -448,7 +442,7 @@ public final class Session implements AutoCloseable {
             if (done.isDone()) {
                 waits.remove(this);
             } else {
-                timer = pool.schedule(this::look, Math.min(left, LOOK));
+                timer = pool.schedule(this::look, Math.min(left, Moment.LOOK));
             }
         }
     }

@@ -32,10 +32,11 @@ import java.util.function.Supplier;
  * A stream of messages that continues at any agent: a snapshot first, then changes, and bookmarks while nothing
  * changes.
  *
- * <p>When the stream breaks, ends or is silent, the watch continues after its last message, at the next endpoint. The
- * agent then sends a snapshot with a {@code reason}: {@code RESUMED} means that there is no gap. {@code LAGGED} and
- * {@code HISTORY_DROPPED} mean that changes are missing, and that the snapshot replaces them. {@code ACCESS_CHANGED}
- * replaces the state, too: the client may now see other paths. The watch returns all of these messages.
+ * <p>When the stream breaks or ends, and within 2 s when its agent stops responding, the watch continues after its last
+ * message, at the next endpoint. The agent then sends a snapshot with a {@code reason}: {@code RESUMED} means that
+ * there is no gap. {@code LAGGED} and {@code HISTORY_DROPPED} mean that changes are missing, and that the snapshot
+ * replaces them. {@code ACCESS_CHANGED} replaces the state, too: the client may now see other paths. The watch returns
+ * all of these messages.
  *
  * <p>A watch of values or names returns a snapshot or a transaction only when all its messages have arrived, and never
  * twice. The last of them has a cursor. The first message of a snapshot has {@code first}.
@@ -81,6 +82,7 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
     private volatile String cursor;
     private volatile String endpoint;
     private volatile boolean stale;
+    private volatile boolean silent;
     private volatile boolean closed;
 
     // Used only in the client's thread.
@@ -92,6 +94,7 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
     private Failure failure;
     private Stream stream;
     private Future<?> timer = CompletableFuture.completedFuture(null);
+    private Future<?> listening = CompletableFuture.completedFuture(null);
     private Future<?> search = CompletableFuture.completedFuture(null);
 
     Watch(Pool pool, Source<?, M> source, WatchOptions options) {
@@ -124,9 +127,12 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
         return Optional.ofNullable(endpoint);
     }
 
-    /** {@return whether the last message, bookmarks included, came from an agent that is cut off or has not joined} */
+    /**
+     * {@return whether the last message, bookmarks included, came from an agent that is cut off or has not joined, or
+     * an agent has been silent since then}
+     */
     public boolean isStale() {
-        return stale;
+        return stale || silent;
     }
 
     /** {@return whether the watch is open} */
@@ -335,6 +341,7 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
     private void drop() {
         timer.cancel(false);
         search.cancel(false);
+        listening.cancel(false);
         endpoint = null;
         onDrop.run();
         if (stream != null) {
@@ -418,6 +425,25 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
             call = source.open(pool.endpoint(index).ready(requireQuorum), this, resume.cursor());
             ask();
             look();
+            // In later rounds, probes begin with the first message, so that a slow link has the time to connect.
+            if (resume.isFirstRound(pool.endpoint(index).name())) {
+                listen();
+            }
+        }
+
+        private void listen() {
+            if (listening.isDone()) {
+                listening = pool.probe(index).listen(Probe.PACE, state -> {
+                    if (state == Probe.State.SILENT) {
+                        leaveSilent();
+                    }
+                });
+            }
+        }
+
+        private void leaveSilent() {
+            silent = true;
+            lost(Failure.silence(pool.endpoint(index).name()));
         }
 
         void ask() {
@@ -441,14 +467,10 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
             }
             long left = isRead() ? readSince + IDLE - System.nanoTime() : IDLE;
             if (left <= 0) {
-                lost(failed(Status.CANCELLED, null));
+                leaveSilent();
             } else {
                 timer = pool.schedule(this::look, left);
             }
-        }
-
-        private Failure failed(Status status, Metadata trailers) {
-            return new Failure(pool.endpoint(index).name(), status, trailers);
         }
 
         @Override
@@ -457,6 +479,8 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
                 return;
             }
             asked = false;
+            silent = false;
+            listen();
             boolean isStale = source.header.apply(message).getStale();
             pool.endpoint(index).staleness().observe(isStale);
             if (isStale) {
@@ -476,7 +500,7 @@ public final class Watch<M> implements Iterator<M>, Flow.Publisher<M>, AutoClose
         public void onClose(Status status, Metadata trailers) {
             if (stream == this) {
                 Status why = status.isOk() ? Status.UNAVAILABLE.withDescription("the stream was ended") : status;
-                lost(failed(why, trailers));
+                lost(new Failure(pool.endpoint(index).name(), why, trailers));
             }
         }
     }

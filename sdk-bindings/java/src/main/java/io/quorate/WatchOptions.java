@@ -10,8 +10,10 @@ import java.util.Optional;
  *     a snapshot; watches without cursors ignore it
  * @param giveUpAfter throws {@link QuorateException.Unavailable} when no agent has answered for this long; default:
  *     never
+ * @param withMissedViews whether watches of membership and of events also send the views with {@code missed}; default:
+ *     no; other watches ignore it
  */
-public record WatchOptions(String cursor, Optional<Duration> giveUpAfter) {
+public record WatchOptions(String cursor, Optional<Duration> giveUpAfter, boolean withMissedViews) {
     static final WatchOptions DEFAULT = builder().build();
 
     /** {@return a builder with the defaults} */
@@ -23,6 +25,7 @@ public record WatchOptions(String cursor, Optional<Duration> giveUpAfter) {
     public static final class Builder {
         private String cursor = "";
         private Optional<Duration> giveUpAfter = Optional.empty();
+        private boolean withMissedViews;
 
         private Builder() {}
 
@@ -48,9 +51,20 @@ public record WatchOptions(String cursor, Optional<Duration> giveUpAfter) {
             return this;
         }
 
+        /**
+         * Also sends the views with {@code missed}, such as those of the other side of a partition. They are history,
+         * and no change of the members.
+         *
+         * @return this builder
+         */
+        public Builder withMissedViews() {
+            withMissedViews = true;
+            return this;
+        }
+
         /** {@return the options} */
         public WatchOptions build() {
-            return new WatchOptions(cursor, giveUpAfter);
+            return new WatchOptions(cursor, giveUpAfter, withMissedViews);
         }
     }
 }

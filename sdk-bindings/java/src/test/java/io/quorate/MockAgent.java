@@ -3,6 +3,7 @@ package io.quorate;
 import com.google.protobuf.Any;
 import com.google.protobuf.Duration;
 import com.google.rpc.ErrorInfo;
+import io.grpc.Grpc;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
 import io.grpc.Server;
@@ -14,7 +15,9 @@ import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import io.grpc.protobuf.StatusProto;
 import io.quorate.v1.AcquireLockRequest;
 import io.quorate.v1.AcquireLockResponse;
+import io.quorate.v1.BarrierServiceGrpc;
 import io.quorate.v1.CloseSessionResponse;
+import io.quorate.v1.EnterBarrierRequest;
 import io.quorate.v1.GetQuorumResponse;
 import io.quorate.v1.GetViewResponse;
 import io.quorate.v1.KeepAliveResponse;
@@ -32,6 +35,7 @@ import io.quorate.v1.WatchNamesResponse;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.InetSocketAddress;
+import java.net.SocketAddress;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -56,13 +60,30 @@ final class MockAgent implements AutoCloseable {
     /** Errors with which the next releases fail. */
     final Queue<StatusException> releaseErrors = new ConcurrentLinkedQueue<>();
 
+    /** Responses and errors for the next calls about barriers. A call that finds none gets no answer. */
+    final Queue<Object> enterAnswers = new ConcurrentLinkedQueue<>();
+
+    final Queue<Object> leaveAnswers = new ConcurrentLinkedQueue<>();
+    final Queue<Object> barrierAnswers = new ConcurrentLinkedQueue<>();
+
     final List<ReleaseLockRequest> releases = new CopyOnWriteArrayList<>();
+    final List<EnterBarrierRequest> entries = new CopyOnWriteArrayList<>();
     final Set<String> requestIds = ConcurrentHashMap.newKeySet();
+    final Set<SocketAddress> peers = ConcurrentHashMap.newKeySet();
     final AtomicInteger probes = new AtomicInteger();
+    final AtomicInteger quorumReads = new AtomicInteger();
     final AtomicInteger keepAlives = new AtomicInteger();
     volatile boolean stale;
     volatile boolean hasQuorum = true;
+    volatile long epoch = 1;
+    volatile java.time.Duration valid = java.time.Duration.ofHours(1);
+    /** The code with which GetQuorum fails; null for none. */
+    volatile Status.Code quorumError;
+    /** Whether GetQuorum gets no answer. */
     volatile boolean silent;
+    /** Whether reads, watches and locks get no answer. */
+    volatile boolean mute;
+
     volatile boolean lockFree;
 
     /** The open calls. Each one returns whether it has ended. */
@@ -74,6 +95,12 @@ final class MockAgent implements AutoCloseable {
     MockAgent() {
         serveSessions();
         serveReads();
+        serve(BarrierServiceGrpc.getEnterBarrierMethod(), (request, call) -> {
+            entries.add(request);
+            call.answerWith(enterAnswers.poll());
+        });
+        serve(BarrierServiceGrpc.getLeaveBarrierMethod(), (request, call) -> call.answerWith(leaveAnswers.poll()));
+        serve(BarrierServiceGrpc.getGetBarrierMethod(), (request, call) -> call.answerWith(barrierAnswers.poll()));
         serve(LockServiceGrpc.getAcquireLockMethod(), this::acquire);
         serve(LockServiceGrpc.getReleaseLockMethod(), (request, call) -> {
             calls.add("release");
@@ -139,12 +166,8 @@ final class MockAgent implements AutoCloseable {
 
     private void serveReads() {
         serve(QuorumServiceGrpc.getGetQuorumMethod(), (request, call) -> {
-            probes.incrementAndGet();
-            GetQuorumResponse.Builder response = GetQuorumResponse.newBuilder().setHeader(header());
-            response.getQuorumBuilder().setGranted(hasQuorum);
-            if (!silent) {
-                call.answer(response.build());
-            }
+            (request.getProbe() ? probes : quorumReads).incrementAndGet();
+            hold(call, () -> !silent && (call.cut(quorumError) || call.answer(quorum())));
         });
         serve(
                 MembershipServiceGrpc.getGetViewMethod(),
@@ -185,9 +208,21 @@ final class MockAgent implements AutoCloseable {
 
     private void begin(String name, Call<?> call, BooleanSupplier step) {
         calls.add(call.requiresQuorum ? name + "!" : name);
+        peers.add(call.inner.getAttributes().get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR));
+        hold(call, () -> !mute && step.getAsBoolean());
+    }
+
+    /** Runs a step now and at each tick, until it has ended the call. */
+    private void hold(Call<?> call, BooleanSupplier step) {
         if (!step.getAsBoolean()) {
             open.add(() -> call.inner.isCancelled() || step.getAsBoolean());
         }
+    }
+
+    private GetQuorumResponse quorum() {
+        GetQuorumResponse.Builder response = GetQuorumResponse.newBuilder().setHeader(header());
+        response.getQuorumBuilder().setGranted(hasQuorum).setEpoch(epoch).setValidDuration(Spans.toProto(valid));
+        return response.build();
     }
 
     private ResponseHeader header() {
@@ -241,6 +276,16 @@ final class MockAgent implements AutoCloseable {
         boolean answer(R response) {
             send(response);
             return cut(Status.Code.OK);
+        }
+
+        /** Ends the call with a response or an error; null leaves it open. */
+        @SuppressWarnings("unchecked")
+        void answerWith(Object given) {
+            if (given instanceof StatusException error) {
+                inner.close(error.getStatus(), error.getTrailers());
+            } else if (given != null) {
+                answer((R) given);
+            }
         }
 
         boolean cut(Status.Code code) {

@@ -9,11 +9,14 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import com.google.protobuf.ByteString;
 import io.quorate.Barrier;
 import io.quorate.BarrierOptions;
+import io.quorate.BarrierResult;
 import io.quorate.Client;
 import io.quorate.Election;
 import io.quorate.ElectionOptions;
 import io.quorate.Lock;
 import io.quorate.LockOptions;
+import io.quorate.MeetOptions;
+import io.quorate.QuorateException.BarrierBroken;
 import io.quorate.QuorateException.BarrierNotThere;
 import io.quorate.QuorateException.DeadlineExceeded;
 import io.quorate.QuorateException.Interrupted;
@@ -204,6 +207,26 @@ final class WaitingTest {
         until(() -> missing("java/start") == 2);
         CompletableFuture<Long> entering = late.enterAsync(null);
         assertEquals(other.enter(LIMIT), ahead(entering));
+    }
+
+    @Test
+    void aRendezvousGathersValuesAndNamesWhoIsInside() {
+        BarrierOptions.Builder plan =
+                BarrierOptions.rendezvous(2, 3, Duration.ofMillis(100)).doubled();
+        Barrier one = mine.barrier("java/meet", plan.participant("one").build());
+        Barrier two = theirs.barrier("java/meet", plan.participant("two").build());
+        ByteString a = ByteString.copyFromUtf8("a");
+        ByteString b = ByteString.copyFromUtf8("b");
+        CompletableFuture<BarrierResult> meeting =
+                one.meetAsync(null, MeetOptions.builder().value(a).build());
+        BarrierResult met = two.meet(LIMIT, b);
+        assertEquals(a, met.values().get(ahead(meeting).rank().orElseThrow()));
+        assertEquals(b, met.values().get(met.rank().orElseThrow()));
+        NotGranted late = assertThrows(NotGranted.class, () -> one.leave(SHORT));
+        assertTrue(late.getMessage().endsWith("still inside: two"), late.getMessage());
+        two.abort("failed");
+        BarrierBroken broken = assertThrows(BarrierBroken.class, () -> one.leave(LIMIT));
+        assertEquals("two", broken.metadata().get("participant"));
     }
 
     @Test
