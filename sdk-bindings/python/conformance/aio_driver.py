@@ -5,7 +5,7 @@ tests/conformance/README.md describes its operations.
 
 import sys
 import threading
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +15,7 @@ from aio_lines import Told, serve, within
 
 from quorate import ClientOptions, ParticipantOptions, v1
 from quorate._core.messages import Token, seconds
-from quorate.aio import Barrier, Cache, Client, Election, Lock, Participant, Participation, Session, Watch
+from quorate.aio import Barrier, Cache, Client, Election, Lock, Participant, Participation, QuorumLease, Session, Watch
 from quorate.errors import OptionsError
 from quorate.notices import Failed, Isolated, Notice
 
@@ -29,6 +29,7 @@ class Driver:
     def __init__(self) -> None:
         self.clients: dict[str, Client] = {}
         self.sessions: dict[str, Session] = {}
+        self.quorums: dict[str, QuorumLease] = {}
         self.locks: dict[tuple[str, str], Lock] = {}
         self.elections: dict[tuple[str, str], Election] = {}
         self.barriers: dict[tuple[str, str], tuple[Args, Barrier]] = {}
@@ -75,6 +76,21 @@ class Driver:
     async def do_quorum(self, args: Args) -> Result:
         answer = await self.client(args).quorum.get()
         return {"has": answer.quorum.granted, "epoch": answer.quorum.epoch}
+
+    async def do_await_quorum(self, args: Args) -> Result:
+        lease = self.quorums[args["quorum"]] = await self.client(args).await_quorum(args.get("timeout"))
+        return {"epoch": lease.epoch}
+
+    async def do_has_quorum(self, args: Args) -> Result:
+        return {"valid": self.quorums[args["quorum"]].is_valid()}
+
+    async def do_quorum_lost(self, args: Args) -> Result:
+        await self.quorums[args["quorum"]].wait_lost()
+        return {}
+
+    async def do_close_quorum(self, args: Args) -> Result:
+        await self.quorums[args["quorum"]].close()
+        return {}
 
     async def do_open_session(self, args: Args) -> Result:
         options = {key: args[key] for key in ("ttl", "label", "group") if key in args}
@@ -218,8 +234,26 @@ class Driver:
     async def do_enter(self, args: Args) -> Result:
         return {"generation": await self.barrier(args).enter(**patience(args), generation=args.get("generation", 0))}
 
+    async def do_meet(self, args: Args) -> Result:
+        options = {name: args[name] for name in ("rank_only", "generation") if name in args}
+        met = await self.barrier(args).meet(args.get("value", "").encode(), **patience(args), **options)
+        return {
+            "generation": met.generation,
+            "token": shown(met.token),
+            "rank": met.rank,
+            "size": met.size,
+            "names": [one.name for one in met.participants],
+            "values": [value.decode() for value in met.values],
+            "absent": absent_shown(met.absent),
+            "absent_total": met.absent_total,
+        }
+
     async def do_leave(self, args: Args) -> Result:
         return {"generation": await self.barrier(args).leave(timeout=args.get("timeout"))}
+
+    async def do_leave_with_result(self, args: Args) -> Result:
+        left = await self.barrier(args).leave_with_result(timeout=args.get("timeout"))
+        return {"generation": left.generation, "absent": absent_shown(left.absent)}
 
     async def do_abort(self, args: Args) -> Result:
         return {"generation": await self.barrier(args).abort(args["reason"])}
@@ -354,7 +388,8 @@ class Driver:
 
     def barrier(self, args: Args) -> Barrier:
         key = (args["session"], args["path"])
-        names = ("count", "members", "group", "least", "double", "departure", "deadline", "stays_open", "participant")
+        parties = ("count", "members", "group", "least", "most", "last_call")
+        names = (*parties, "double", "departure", "deadline", "stays_open", "participant")
         options = {name: args[name] for name in names if name in args}
         known = self.barriers.get(key)
         if known is None or options not in (known[0], {}):
@@ -425,6 +460,11 @@ def shown(token: Token | None) -> list[int] | None:
 def enum_shown(enum: Any, value: int) -> str:
     """The name of an enum value; its number if a later version has added it."""
     return str(enum.Name(value)) if value in enum.values() else str(value)
+
+
+def absent_shown(absent: Sequence[v1.AbsentParticipant]) -> list[str]:
+    """Absent participants as ``NAME:REASON``."""
+    return [f"{one.name}:{enum_shown(v1.AbsenceReason, one.reason)}" for one in absent]
 
 
 def item_shown(item: v1.Binding | v1.Value) -> Result:

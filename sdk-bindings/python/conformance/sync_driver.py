@@ -6,7 +6,7 @@ tests/conformance/README.md describes its operations.
 
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -24,6 +24,7 @@ from quorate import (
     Participant,
     ParticipantOptions,
     Participation,
+    QuorumLease,
     Session,
     Watch,
     v1,
@@ -42,6 +43,7 @@ class Driver:
     def __init__(self) -> None:
         self.clients: dict[str, Client] = {}
         self.sessions: dict[str, Session] = {}
+        self.quorums: dict[str, QuorumLease] = {}
         self.locks: dict[tuple[str, str], Lock] = {}
         self.elections: dict[tuple[str, str], Election] = {}
         self.barriers: dict[tuple[str, str], tuple[Args, Barrier]] = {}
@@ -88,6 +90,21 @@ class Driver:
     def do_quorum(self, args: Args) -> Result:
         answer = self.client(args).quorum.get()
         return {"has": answer.quorum.granted, "epoch": answer.quorum.epoch}
+
+    def do_await_quorum(self, args: Args) -> Result:
+        lease = self.quorums[args["quorum"]] = self.client(args).await_quorum(args.get("timeout"))
+        return {"epoch": lease.epoch}
+
+    def do_has_quorum(self, args: Args) -> Result:
+        return {"valid": self.quorums[args["quorum"]].is_valid()}
+
+    def do_quorum_lost(self, args: Args) -> Result:
+        self.quorums[args["quorum"]].wait_lost()
+        return {}
+
+    def do_close_quorum(self, args: Args) -> Result:
+        self.quorums[args["quorum"]].close()
+        return {}
 
     def do_open_session(self, args: Args) -> Result:
         options = {key: args[key] for key in ("ttl", "label", "group") if key in args}
@@ -229,8 +246,26 @@ class Driver:
     def do_enter(self, args: Args) -> Result:
         return {"generation": self.barrier(args).enter(**patience(args), generation=args.get("generation", 0))}
 
+    def do_meet(self, args: Args) -> Result:
+        options = {name: args[name] for name in ("rank_only", "generation") if name in args}
+        met = self.barrier(args).meet(args.get("value", "").encode(), **patience(args), **options)
+        return {
+            "generation": met.generation,
+            "token": shown(met.token),
+            "rank": met.rank,
+            "size": met.size,
+            "names": [one.name for one in met.participants],
+            "values": [value.decode() for value in met.values],
+            "absent": absent_shown(met.absent),
+            "absent_total": met.absent_total,
+        }
+
     def do_leave(self, args: Args) -> Result:
         return {"generation": self.barrier(args).leave(timeout=args.get("timeout"))}
+
+    def do_leave_with_result(self, args: Args) -> Result:
+        left = self.barrier(args).leave_with_result(timeout=args.get("timeout"))
+        return {"generation": left.generation, "absent": absent_shown(left.absent)}
 
     def do_abort(self, args: Args) -> Result:
         return {"generation": self.barrier(args).abort(args["reason"])}
@@ -365,7 +400,8 @@ class Driver:
 
     def barrier(self, args: Args) -> Barrier:
         key = (args["session"], args["path"])
-        names = ("count", "members", "group", "least", "double", "departure", "deadline", "stays_open", "participant")
+        parties = ("count", "members", "group", "least", "most", "last_call")
+        names = (*parties, "double", "departure", "deadline", "stays_open", "participant")
         options = {name: args[name] for name in names if name in args}
         known = self.barriers.get(key)
         if known is None or options not in (known[0], {}):
@@ -436,6 +472,11 @@ def shown(token: Token | None) -> list[int] | None:
 def enum_shown(enum: Any, value: int) -> str:
     """The name of an enum value; its number if a later version has added it."""
     return str(enum.Name(value)) if value in enum.values() else str(value)
+
+
+def absent_shown(absent: Sequence[v1.AbsentParticipant]) -> list[str]:
+    """Absent participants as ``NAME:REASON``."""
+    return [f"{one.name}:{enum_shown(v1.AbsenceReason, one.reason)}" for one in absent]
 
 
 def item_shown(item: v1.Binding | v1.Value) -> Result:

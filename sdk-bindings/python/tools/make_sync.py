@@ -23,6 +23,8 @@ REPLACEMENTS = {
     "aio_tools": "sync_tools",
     "asynccontextmanager": "contextmanager",
     "test_aio": "test_sync",
+    "test_silence_aio": "test_silence_sync",
+    "test_stale_aio": "test_stale_sync",
     **{
         f"{service}ServiceAsyncStub": f"{service}ServiceStub"
         for service in (

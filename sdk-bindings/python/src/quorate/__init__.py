@@ -8,6 +8,7 @@ Requests and responses are the generated types of the schema, in :mod:`quorate.v
 """
 
 from quorate import errors, notices, v1
+from quorate._core.barrier_result import BarrierResult, LeaveResult
 from quorate._core.messages import Loss, Token
 from quorate._core.span import Span
 from quorate._sync.barrier import Barrier
@@ -30,6 +31,7 @@ from quorate._sync.lock import Lock
 from quorate._sync.participant import Participant
 from quorate._sync.participation import Participation
 from quorate._sync.pool import Stubs
+from quorate._sync.quorum_lease import QuorumLease
 from quorate._sync.session import Session
 from quorate._sync.values import Values
 from quorate._sync.watch import Watch
@@ -37,6 +39,7 @@ from quorate.options import ClientOptions, ParticipantOptions, TlsOptions
 
 __all__ = [
     "Barrier",
+    "BarrierResult",
     "Barriers",
     "Cache",
     "Client",
@@ -44,6 +47,7 @@ __all__ = [
     "Election",
     "Elections",
     "Events",
+    "LeaveResult",
     "Lock",
     "Locks",
     "Loss",
@@ -53,6 +57,7 @@ __all__ = [
     "ParticipantOptions",
     "Participation",
     "Quorum",
+    "QuorumLease",
     "Recovery",
     "Session",
     "Sessions",

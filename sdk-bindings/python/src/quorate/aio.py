@@ -20,6 +20,7 @@ from quorate._aio.lock import Lock
 from quorate._aio.participant import Participant
 from quorate._aio.participation import Participation
 from quorate._aio.pool import Stubs
+from quorate._aio.quorum_lease import QuorumLease
 from quorate._aio.session import Session
 from quorate._aio.values import Values
 from quorate._aio.watch import Watch
@@ -39,6 +40,7 @@ __all__ = [
     "Participant",
     "Participation",
     "Quorum",
+    "QuorumLease",
     "Recovery",
     "Session",
     "Sessions",

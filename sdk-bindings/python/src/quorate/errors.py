@@ -5,14 +5,19 @@ each documented reason. Catch the class, such as :class:`NameHeld`, and do not c
 """
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Self
 
 import grpc
 
+from quorate import v1
+
 _UNKNOWN = "the change may have been made"
 _NO_CHANGE = re.compile(r"[;:,.]? *nothing was changed", re.IGNORECASE)
+_NAMED = 16
+"""Maximum number of participants in the text of an error."""
+_ABSENCES = {v1.ABSENCE_REASON_DIED: " (died)", v1.ABSENCE_REASON_LEFT: " (left)"}
 
 
 class QuorateError(Exception):
@@ -104,10 +109,32 @@ class Unavailable(_TriedError):
 class DeadlineExceeded(_TriedError, TimeoutError):
     """The deadline passed. :attr:`outcome_unknown` tells whether the change may have been made."""
 
+    absent: Sequence[v1.AbsentParticipant] = ()
+    """At a barrier: the participants that are known not to have arrived, or not to have left."""
+
     def __init__(self, limit: float, tried: tuple[Tried, ...]) -> None:
         super().__init__(f"no answer within {limit:g} s", tried)
         self.limit = limit
         """The deadline of the call, in seconds."""
+
+    @staticmethod
+    def _of_leaving(path: str, limit: float, inside: Sequence[v1.AbsentParticipant]) -> DeadlineExceeded:
+        """The error of a participant that waited in vain for the others to leave a barrier."""
+        error = DeadlineExceeded(limit, ())
+        error.args = (f"waited {limit:g} s to leave the barrier {path!r}: not all participants have left",)
+        return error._name_absent("still inside", inside)
+
+    def _name_absent(self, what: str, absent: Sequence[v1.AbsentParticipant]) -> Self:
+        """Sets :attr:`absent`, and adds the names to the text."""
+        self.absent = tuple(absent)
+        if absent:
+            more = f" and {len(absent) - _NAMED} more" if len(absent) > _NAMED else ""
+            self.args = (f"{self}; {what}: {', '.join(map(_absent_name, absent[:_NAMED]))}{more}",)
+        return self
+
+
+def _absent_name(one: v1.AbsentParticipant) -> str:
+    return (one.name or one.node_name or one.session_id or "unknown") + _ABSENCES.get(one.reason, "")
 
 
 class NotGranted(DeadlineExceeded):
@@ -300,7 +327,11 @@ class BarrierNotThere(Refused):
 
 
 class BarrierBroken(Refused):
-    """This generation of the barrier was broken, and nobody passed. The metadata ``why`` has the reason."""
+    """This generation of the barrier was broken, so nobody passed, or nobody left without an error.
+
+    The :attr:`metadata` has ``generation``; ``why``: ``aborted``, ``overdue``, ``departed``, ``late`` or ``forgotten``;
+    ``participant``, if one aborted or ended; and ``missing``, a JSON array of the first 8 names.
+    """
 
 
 class RequestIdUsed(Refused):

@@ -56,6 +56,8 @@ def test_interceptors_see_every_call(endpoints: list[str]) -> None:
             pass
         with client.names.watch("py/hooks") as watch:
             assert next(watch).HasField("snapshot")
+    # The number of probes depends on how long the watch was open.
+    del counted.calls["GetQuorum"]
     assert counted.calls == EXPECTED
 
 
@@ -65,6 +67,7 @@ def test_interceptors_see_every_call_of_asyncio(endpoints: list[str]) -> None:
         client = aio.Client(ClientOptions(endpoints, interceptors=[counted]))
         async with client, await client.open_session() as session, session.lock("py/hooks"):
             pass
+        del counted.calls["GetQuorum"]
         assert counted.calls == EXPECTED
 
     asyncio.run(asyncio.wait_for(scenario(), 60))

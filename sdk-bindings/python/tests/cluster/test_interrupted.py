@@ -126,6 +126,6 @@ def test_what_fails_inside_releases(endpoints: list[str]) -> None:
 
         failing = threading.Thread(target=fail)
         failing.start()
-        with gates[1]:
+        with pytest.raises(quorate.errors.BarrierBroken, match="failed with ZeroDivisionError"), gates[1]:
             pass
         failing.join()

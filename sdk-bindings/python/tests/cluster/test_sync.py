@@ -247,6 +247,32 @@ def open_barriers(endpoints: list[str]) -> None:
         again.abort("over")
 
 
+def meetings(endpoints: list[str]) -> None:
+    with connected(endpoints) as client, client.open_session() as one, client.open_session() as two:
+        gate, other = (
+            session.barrier("py/meeting", least=1, most=2, last_call="1m", double=True, participant=name)
+            for session, name in ((one, "one"), (two, "two"))
+        )
+        meeting = beside(lambda: other.meet(b"2", rank_only=True))
+        mine, theirs = gate.meet(b"1"), ahead(meeting)
+        assert mine.rank is not None
+        assert theirs.rank is not None
+        assert (mine.values[mine.rank], mine.values[theirs.rank], theirs.values) == (b"1", b"2", [])
+        assert (mine.size, mine.token) == (2, theirs.token)
+        with pytest.raises(errors.DeadlineExceeded, match=r"not all participants have left; still inside: two$"):
+            gate.leave(timeout=0.5)
+        other.leave()
+        gate.leave()
+        with pytest.raises(errors.NotGranted, match=r"missing: two$"):
+            gate.meet(timeout=0.5)
+        meeting = beside(other.meet)
+        assert (gate.meet()).token > mine.token
+        ahead(meeting)
+        two.close()
+        left = gate.leave_with_result()
+        assert [(absent.name, absent.reason) for absent in left.absent] == [("two", v1.ABSENCE_REASON_LEFT)]
+
+
 def nobody(_: list[str]) -> None:
     with connected(["127.0.0.1:1", "127.0.0.1:2"]) as client:
         with pytest.raises(errors.Unavailable) as caught:
@@ -268,7 +294,22 @@ def over_many(endpoints: list[str]) -> None:
 
 @pytest.mark.parametrize(
     "scenario",
-    [reads, levels, sessions, lost, locks, elections, barriers, names, values, ended, open_barriers, nobody, over_many],
+    [
+        reads,
+        levels,
+        sessions,
+        lost,
+        locks,
+        elections,
+        barriers,
+        names,
+        values,
+        ended,
+        open_barriers,
+        meetings,
+        nobody,
+        over_many,
+    ],
     ids=lambda s: s.__name__,
 )
 def test_sync(scenario, endpoints: list[str]) -> None:  # type: ignore[no-untyped-def]

@@ -131,6 +131,8 @@ class Voter(Mute):
     def __init__(self, *, stale: bool = False) -> None:
         super().__init__()
         self.stale = stale
+        self.is_frozen = False
+        """Whether calls get no answer and watches no message."""
         self.is_free = False
         """Whether the lock can be granted."""
         self.cuts: list[grpc.StatusCode] = []
@@ -162,6 +164,8 @@ class Voter(Mute):
             if header.stale and required and method not in ("GetQuorum", "WatchQuorum", "KeepAlive"):
                 refuse(context, grpc.StatusCode.UNAVAILABLE, "STALE")
             match method:
+                case _ if self.is_frozen:
+                    pass
                 case "WatchValues" | "WatchQuorum":
                     yield v1.WatchValuesResponse(header=header, cursor="c1" if method == "WatchValues" else "")
                 case "GetQuorum":
@@ -228,10 +232,10 @@ def hang(context: grpc.ServicerContext) -> Iterator[bytes]:
     yield from ()
 
 
-def refuse(context: grpc.ServicerContext, code: grpc.StatusCode, reason: str, text: str = "") -> NoReturn:
+def refuse(context: grpc.ServicerContext, code: grpc.StatusCode, reason: str, text: str = "", **metadata: str) -> NoReturn:
     """Refuses a call as an agent does."""
     detail = any_pb2.Any()
-    detail.Pack(error_details_pb2.ErrorInfo(reason=reason, domain="quorate.v1"))
+    detail.Pack(error_details_pb2.ErrorInfo(reason=reason, domain="quorate.v1", metadata=metadata))
     status = status_pb2.Status(code=code.value[0], details=[detail])
     context.set_trailing_metadata((("grpc-status-details-bin", status.SerializeToString()),))
     context.abort(code, text or reason)

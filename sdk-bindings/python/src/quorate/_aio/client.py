@@ -8,6 +8,7 @@ from quorate._aio.cache import Cache, open_cache
 from quorate._aio.participant import Participant
 from quorate._aio.participation import Participation
 from quorate._aio.pool import Pool, Stubs
+from quorate._aio.quorum_lease import QuorumLease, await_quorum
 from quorate._aio.service import PAGE, Service, consistency
 from quorate._aio.session import Session
 from quorate._aio.values import Values
@@ -16,7 +17,7 @@ from quorate._core.batch import Batcher
 from quorate._core.checks import a_number, a_text
 from quorate._core.clock import now
 from quorate._core.messages import duration, request_id, seconds
-from quorate._core.span import Span, in_seconds
+from quorate._core.span import Span, in_seconds, timeout_of
 from quorate._core.table import NameTable
 from quorate.options import ClientOptions, ParticipantOptions
 
@@ -79,6 +80,21 @@ class Client:
         request = v1.ListNamesRequest(prefix=a_text("prefix", prefix), consistency=v1.CONSISTENCY_LOCAL, page_size=1)
         answer = await self._pool.ask(lambda stubs, timeout: stubs.names.ListNames(request, timeout=timeout))
         return answer.header.filtered
+
+    async def await_quorum(self, timeout: Span | None = None) -> QuorumLease:
+        """Waits until the node of the first endpoint has quorum, and returns a lease that lasts while the node keeps it.
+
+        The call never fails over, because the quorum of another node says nothing about this one. It also waits while the
+        agent is down.
+
+        Args:
+            timeout: Maximum time to wait. Default: no limit.
+
+        Raises:
+            DeadlineExceeded: The node had no quorum in time, or its agent did not answer.
+            BadKey: The key was refused.
+        """
+        return await await_quorum(self._pool, timeout_of("timeout", timeout))
 
     async def open_session(self, *, ttl: Span = 10.0, label: str = "", group: str = "", process_id: int = 0) -> Session:
         """Opens a session, and keeps it alive. If an attempt is repeated, the session is still opened once.
@@ -199,7 +215,7 @@ class Client:
         return await self._pool.call(invoke, limit=limit, repeat=repeat)
 
     async def close(self) -> None:
-        """Closes all connections, and ends all calls and watches. Close sessions and participations first."""
+        """Ends all connections, calls, watches and quorum leases. Close sessions and participations first."""
         await self._pool.close()
 
     async def __aenter__(self) -> Client:
@@ -247,19 +263,29 @@ class Membership(Service):
                 yield node
 
     def watch(
-        self, *, cursor: str = "", figures_interval: Span | None = None, give_up_after: Span | None = None
+        self,
+        *,
+        cursor: str = "",
+        figures_interval: Span | None = None,
+        with_missed_views: bool = False,
+        give_up_after: Span | None = None,
     ) -> Watch[v1.WatchMembershipResponse]:
         """Watches views, transitions, nodes and links.
 
         Args:
             cursor: Resumes after this cursor, which may come from any agent of the cluster.
             figures_interval: Sends the figures of all nodes and links at this interval: 0.1 to 3,600 seconds.
+            with_missed_views: Also sends the views that the answering node learned of later, such as those of the other
+                side of a partition. They have ``missed`` set.
             give_up_after: Raises :class:`~quorate.errors.Unavailable` when no agent has answered for this long.
         """
         interval = duration(figures_interval, "figures_interval")
 
         def start(stubs: Stubs, after: str) -> object:
-            return stubs.membership.WatchMembership(v1.WatchMembershipRequest(cursor=after, figures_interval=interval))
+            request = v1.WatchMembershipRequest(
+                cursor=after, figures_interval=interval, with_missed_views=with_missed_views
+            )
+            return stubs.membership.WatchMembership(request)
 
         return Watch(self._pool, start, cursor=cursor, give_up_after=give_up_after)
 
@@ -441,6 +467,7 @@ class Events(Service):
         *,
         kinds: Sequence[v1.EventKind.ValueType] = (),
         path_prefix: str = "",
+        with_missed_views: bool = False,
         cursor: str = "",
         give_up_after: Span | None = None,
     ) -> Watch[v1.WatchEventsResponse]:
@@ -449,13 +476,17 @@ class Events(Service):
         Args:
             kinds: The kinds of events; all kinds if empty.
             path_prefix: Sends only those events of names and barriers whose paths have this prefix.
+            with_missed_views: As for :meth:`Membership.watch`.
             cursor: Resumes after this cursor, which may come from any agent of the cluster.
             give_up_after: Raises :class:`~quorate.errors.Unavailable` when no agent has answered for this long.
         """
         path_prefix = a_text("path_prefix", path_prefix)
 
         def start(stubs: Stubs, after: str) -> object:
-            return stubs.events.WatchEvents(v1.WatchEventsRequest(cursor=after, kinds=kinds, path_prefix=path_prefix))
+            request = v1.WatchEventsRequest(
+                cursor=after, kinds=kinds, path_prefix=path_prefix, with_missed_views=with_missed_views
+            )
+            return stubs.events.WatchEvents(request)
 
         return Watch(self._pool, start, cursor=cursor, give_up_after=give_up_after)
 

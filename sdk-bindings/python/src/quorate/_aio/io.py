@@ -6,14 +6,15 @@ import threading
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequence
 from concurrent import futures
-from contextlib import nullcontext, suppress
-from typing import Any
+from contextlib import AbstractAsyncContextManager, nullcontext, suppress
+from typing import Any, Self
 from weakref import WeakSet
 
 import grpc
 import grpc.aio
 
 from quorate._core.clock import now
+from quorate._core.plan import PROBE_INTERVAL
 from quorate._core.transport import CallMetadata, Setup, channel_arguments, target, wrap_methods
 from quorate.errors import Forked
 from quorate.options import ClientOptions
@@ -166,8 +167,7 @@ class Stop:
         self._end = end
 
 
-PROBE_INTERVAL = 1.0
-"""Time between two probes of an agent while a call waits there, and the time that the agent has to answer, in seconds."""
+type JoinProbe = Callable[[Callable[[], object]], AbstractAsyncContextManager[None]]
 
 
 class Silence(Exception):
@@ -186,6 +186,8 @@ class Reader[M]:
     def __init__(self, call: grpc.aio.UnaryStreamCall[Any, M], idle: float) -> None:
         self._call = call
         self.idle = idle
+        self.is_silent = False
+        """Whether the stream was ended because its agent is silent."""
         self._messages: deque[M] = deque()
         self._told = Signal()
         self._room = asyncio.Event()
@@ -207,9 +209,15 @@ class Reader[M]:
             return self._messages.popleft()
         if self._error:
             raise self._error
-        if not self._ended:
+        if self.is_silent or not self._ended:
             raise Silence
         return None
+
+    def silence(self) -> None:
+        """Ends the stream because its agent is silent. Reads raise `Silence` after the messages that have arrived."""
+        self.is_silent = self._ended = True
+        self._call.cancel()
+        self._told.notify()
 
     async def _read_ahead(self) -> None:
         try:
@@ -320,45 +328,49 @@ class Race[S, A]:
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
 
-async def long_call[S, A](
-    method: Method[S, A], request: S, timeout: float | None, probe: Callable[[], Coroutine[Any, Any, object]]
-) -> A:
-    """Makes a call that may wait for a long time. ``probe`` checks the agent each second meanwhile.
+class Call[A]:
+    """A call that starts at once, and that another task can end. Use it as a context manager."""
 
-    Raises:
-        grpc.RpcError: The call failed.
-        Silence: The agent does not respond to ``probe``.
-    """
-    call = method(request, timeout=timeout)
+    def __init__[S](self, method: Method[S, A], request: S, timeout: float | None) -> None:
+        self._call = method(request, timeout=timeout)
+        self._answer = asyncio.create_task(self._receive(), name="quorate call")
 
-    async def wait() -> A:
-        try:
-            return await call
-        except asyncio.CancelledError:
-            task = asyncio.current_task()
-            if task and task.cancelling():
-                raise
-            # The task was not cancelled, so the channel was closed.
-            raise Silence from None
+    async def _receive(self) -> A:
+        return await self._call
 
-    answer = asyncio.create_task(wait(), name="quorate call")
-    probing: asyncio.Task[object] | None = None
-    try:
-        while True:
-            await asyncio.wait({answer}, timeout=PROBE_INTERVAL)
-            if not answer.done():
-                probing = asyncio.create_task(probe(), name="quorate call")
-                await asyncio.wait({answer, probing}, return_when=asyncio.FIRST_COMPLETED)
-            if answer.done():
-                return answer.result()
-            if probing:
-                probing.result()
-    finally:
-        for task in (answer, probing):
-            if task:
-                # Read its exception, or the event loop would report one that was never retrieved.
-                task.add_done_callback(lambda task: task.cancelled() or task.exception())
-                task.cancel()
+    async def wait(self, timeout: float | None) -> bool:
+        """Waits up to ``timeout`` seconds; returns whether the call has ended."""
+        if not self._answer.done():
+            await asyncio.wait({self._answer}, timeout=timeout)
+        return self._answer.done()
+
+    async def result(self) -> A:
+        """Waits for the answer.
+
+        Raises:
+            grpc.RpcError: The call failed.
+            Silence: The call was cancelled, or its channel was closed.
+        """
+        await self.wait(None)
+        if self._answer.cancelled():
+            raise Silence
+        return self._answer.result()
+
+    def cancel(self) -> None:
+        """Ends the call, unless it has its answer."""
+        self._call.cancel()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        if not self._answer.done():
+            self.cancel()
+            self._answer.cancel()
+            await self.wait(None)
+        if not self._answer.cancelled():
+            # Read its exception, or the event loop would report one that was never retrieved.
+            self._answer.exception()
 
 
 async def keep_alive(
@@ -366,12 +378,12 @@ async def keep_alive(
     token: str,
     pace: float,
     renewed: Callable[[float], None],
-    probe: Callable[[], Coroutine[Any, Any, object]],
+    join_probe: JoinProbe,
     _: Stop,
 ) -> None:
     """Sends keepalives to one agent until that fails. Calls ``renewed`` with the time at which each answered one was sent.
 
-    While an answer is late, ``probe`` checks the agent.
+    While an answer is late, it uses the probe of the agent: ``join_probe`` takes the function to call on silence.
 
     Raises:
         grpc.RpcError: The stream failed or ended.
@@ -388,7 +400,7 @@ async def keep_alive(
                 # The stream has just ended.
                 await _fail(call)
             reading = reading or asyncio.ensure_future(call.read())
-            await _answered(reading, pace, probe)
+            await _answered(reading, pace, join_probe)
             if reading.result() is grpc.aio.EOF:
                 await _fail(call)
             renewed(sent)
@@ -405,17 +417,13 @@ async def keep_alive(
             await asyncio.wait({reading})
 
 
-async def _answered(reading: asyncio.Future[Any], limit: float, probe: Callable[[], Coroutine[Any, Any, object]]) -> None:
+async def _answered(reading: asyncio.Future[Any], limit: float, join_probe: JoinProbe) -> None:
     """Waits for an answer. Raises `Silence` when it is late, or when the agent does not respond at all."""
-    while limit > 2 * PROBE_INTERVAL:
-        await asyncio.wait({reading}, timeout=PROBE_INTERVAL)
-        if reading.done():
-            return
-        begun = now()
-        await probe()
-        limit -= PROBE_INTERVAL + now() - begun
-    await asyncio.wait({reading}, timeout=max(limit, 0.0))
-    if not reading.done():
+    await asyncio.wait({reading}, timeout=min(limit, PROBE_INTERVAL))
+    if not reading.done() and limit > PROBE_INTERVAL:
+        async with join_probe(reading.cancel):
+            await asyncio.wait({reading}, timeout=limit - PROBE_INTERVAL)
+    if not reading.done() or reading.cancelled():
         raise Silence
 
 

@@ -14,7 +14,7 @@ from quorate._aio.local_queue import LocalQueues
 from quorate._aio.lock import Lock
 from quorate._aio.pool import Pool
 from quorate._core.checks import a_number, a_text, some_bytes
-from quorate._core.clock import now
+from quorate._core.clock import CLOCK_CHECK, now
 from quorate._core.failure import refusal
 from quorate._core.fork import Origin
 from quorate._core.log import LOG
@@ -23,8 +23,6 @@ from quorate._core.rotation import Rotation
 from quorate._core.span import Span, in_seconds
 from quorate.errors import Refused, SessionEnded
 
-_CLOCK_CHECK = 1.0
-"""Longest sleep of a wait, in seconds. Timers do not count a suspension of the machine, so the clock is read this often."""
 _CLOSE = 5.0
 """Maximum time to close a session, in seconds."""
 
@@ -118,7 +116,7 @@ class Session:
             left = self.left - needed
             if left <= 0:
                 return Loss(None)
-            await self._signal.wait(version, min(left, _CLOCK_CHECK))
+            await self._signal.wait(version, min(left, CLOCK_CHECK))
 
     def on_lost(self, callback: Callable[[Loss], None], margin: Span = 0.0) -> None:
         """Calls ``callback`` once, when :meth:`wait_lost` would return. Does not call it if the program closes the session
@@ -165,6 +163,8 @@ class Session:
         members: Mapping[str, str] | None = None,
         group: str | None = None,
         least: int = 1,
+        most: int | None = None,
+        last_call: Span | None = None,
         double: bool = False,
         departure: Departure = "abort",
         deadline: Span | None = None,
@@ -175,14 +175,20 @@ class Session:
 
         Args:
             path: The path of the barrier.
-            count: Waits for this number of sessions.
+            count: Waits for this number of sessions. Further ones wait for the next generation.
             members: Waits for one session through each member that has these labels; ``{}`` for all members.
             group: Waits for all sessions of this group.
-            least: The minimum number of sessions in the group.
+            least: The minimum number of sessions in the group, or in the rendezvous.
+            most: Makes the barrier a rendezvous of ``least`` to ``most`` sessions. Each generation waits for the
+                participants of the last one whose sessions live, and takes in newcomers. Further ones wait as spares.
+            last_call: How long a rendezvous waits for further arrivals once ``least`` are there. It applies to the first
+                generation, and after the loss of a participant.
             double: Whether the participants also wait for each other when they leave.
-            departure: What happens if a participant leaves before all have arrived: ``abort`` breaks the generation,
-                ``wait`` waits for another participant, and ``shrink`` waits for one participant fewer.
-            deadline: Maximum duration of a generation, from the first arrival to the last.
+            departure: What happens if the session of a participant ends while it waits or is inside: ``abort`` breaks the
+                generation, ``wait`` waits for another participant, and ``shrink`` waits for one participant fewer. With
+                the last two, one that was inside counts as having left. A rendezvous ignores it, and goes on.
+            deadline: Maximum duration of a generation, from the first arrival to the last. After it, the generation is
+                broken, unless it is a rendezvous that can go on without the late.
             stays_open: Whether the barrier stays open after all participants have arrived. Sessions that enter later pass
                 at once, until :meth:`Barrier.abort` closes the barrier or a majority of the voters restarts. Not allowed
                 with ``double``.
@@ -195,6 +201,8 @@ class Session:
             members=members,
             group=group,
             least=least,
+            most=most,
+            last_call=last_call,
             double=double,
             departure=departure,
             deadline=deadline,
@@ -316,7 +324,7 @@ class Session:
                     self._token,
                     pace,
                     self._renewed,
-                    partial(self._pool.probe, stubs),
+                    partial(self._pool.join_probe, stubs),
                     self._stopping,
                 )
             except io.Silence:

@@ -2,6 +2,9 @@
 
 import time
 
+CLOCK_CHECK = 1.0
+"""Longest sleep of a wait, in seconds. Timers do not count a suspension of the machine, so the clock is read this often."""
+
 if hasattr(time, "CLOCK_BOOTTIME"):
 
     def now() -> float:

@@ -95,7 +95,7 @@ class Failure:
     @property
     def is_final(self) -> bool:
         """Whether every agent would refuse the call in the same way, now and later."""
-        return self.answer.code in _FINAL and not self.is_key_renewed
+        return _is_final(self.answer) and not self.is_key_renewed
 
     @property
     def was_sent(self) -> bool:
@@ -133,7 +133,12 @@ def _error_info(error: grpc.RpcError) -> error_details_pb2.ErrorInfo | None:
 
 def is_answer(error: BaseException) -> bool:
     """Whether every agent would refuse the call in the same way."""
-    return isinstance(error, Refused) and error.code in _FINAL
+    return isinstance(error, Refused) and _is_final(error.answer)
+
+
+def _is_final(answer: Answer) -> bool:
+    # The code of a broken barrier is ABORTED, which otherwise invites a retry.
+    return answer.code in _FINAL or answer.reason == "BARRIER_BROKEN"
 
 
 def refusal[R: Refused](kind: type[R], message: str) -> R:

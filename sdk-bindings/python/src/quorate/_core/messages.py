@@ -125,23 +125,34 @@ def plan(
     members: Mapping[str, str] | None = None,
     group: str | None = None,
     least: int = 1,
+    most: int | None = None,
+    last_call: Span | None = None,
     double: bool = False,
     departure: Departure = "abort",
     deadline: Span | None = None,
     stays_open: bool = False,
 ) -> v1.BarrierPlan:
     """Makes the settings of a barrier."""
-    given = [party is not None for party in (count, members, group)]
+    given = [party is not None for party in (count, members, group, most)]
     if sum(given) != 1:
-        raise OptionsError("a barrier waits for exactly one of count, members and group")
+        raise OptionsError("a barrier waits for exactly one of count, members, group and most")
+    if last_call is not None and most is None:
+        raise OptionsError("last_call is for a rendezvous, which needs most")
     return v1.BarrierPlan(
         count=None if count is None else a_number("count", count),  # type: ignore[arg-type]
         members=None if members is None else v1.MemberParties(labels=_labels(members)),
         group=None if group is None else v1.GroupParties(name=a_text("group", group), least=a_number("least", least)),
+        rendezvous=None if most is None else _rendezvous(least, most, last_call),
         is_double=double,
         departure=one_of("departure", departure, _DEPARTURES),
         deadline=duration(deadline, "deadline"),
         stays_open=stays_open,
+    )
+
+
+def _rendezvous(least: int, most: int, last_call: Span | None) -> v1.RendezvousParties:
+    return v1.RendezvousParties(
+        least=a_number("least", least), most=a_number("most", most), last_call=duration(last_call, "last_call")
     )
 
 

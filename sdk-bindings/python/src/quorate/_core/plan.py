@@ -14,9 +14,11 @@ from quorate._core.route import SEARCH_TIME, Route
 from quorate.errors import ConnectionLost, DeadlineExceeded, Tried, Unavailable
 from quorate.options import ClientOptions
 
+PROBE_INTERVAL = 0.5
+"""Time between an answer and the next probe of an agent, and how long a call waits before it is probed for, in seconds."""
 _LASTED = 0.5
 """An attempt that is cut after this many seconds costs no round and no pause."""
-_EARLY = 0.1
+EARLY = 0.1
 """An agent may end an attempt this many seconds before its timeout."""
 
 
@@ -84,7 +86,7 @@ class Plan:
             ConnectionLost: The call is not safe to repeat, and may have been carried out.
         """
         lasted = time.monotonic() - self._started
-        self._was_cut = failure.is_cut and failure.was_sent and _LASTED <= lasted < self._timeout - _EARLY
+        self._was_cut = failure.is_cut and failure.was_sent and _LASTED <= lasted < self._timeout - EARLY
         if failure.is_key_renewed:
             self.route.repeat()
             return False
@@ -121,12 +123,15 @@ class Resume:
         self.cursor = cursor
         """The position after the last message; empty at first."""
         self.stale = False
-        """Whether the last message came from a stale agent."""
+        """Whether the last message came from a stale agent, or an agent was silent since then."""
         self.route = Route(len(endpoints), first, strict)
         self._give_up_after = give_up_after
         self._tried: dict[str, Tried] = {}
         self._cut_off = time.monotonic()
         self._opened = 0.0
+        self._endpoints = len(endpoints)
+        self._openings = 0
+        """The number of streams that were opened since the last complete batch."""
         self._searched = -math.inf
 
     @property
@@ -146,9 +151,18 @@ class Resume:
             raise Unavailable(self.tried)
         return Attempt(step.index, step.pause, None)
 
-    def opened(self) -> None:
-        """Records that a stream is being opened."""
+    def opened(self) -> bool:
+        """Records that a stream is being opened. Returns whether to probe the agent from the start.
+
+        That is so only in the first round over the endpoints, so that a slow link still delivers a batch in the second.
+        """
         self._opened = time.monotonic()
+        self._openings += 1
+        return self._openings <= self._endpoints
+
+    def delivered(self) -> None:
+        """Records that a batch of messages is complete."""
+        self._openings = 0
 
     def received(self, cursor: str, stale: bool = False) -> bool:
         """Records a message. ``cursor`` is empty if the message has none. Returns whether to search for a current agent."""
@@ -188,4 +202,5 @@ class Resume:
         if now - self._opened >= GOOD_AFTER:
             self.route.rotation.reset()
         self.route.has_fallen_back = False
+        self.stale = self.stale or tried.silent
         self._tried[tried.endpoint] = tried

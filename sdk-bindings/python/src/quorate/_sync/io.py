@@ -1,17 +1,18 @@
 """The parts of the SDK that need threads. `_aio/io.py` has the same parts for asyncio."""
 
-import math
 import queue
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent import futures
+from contextlib import AbstractContextManager, suppress
 from functools import partial
-from typing import Any
+from typing import Any, Self
 
 import grpc
 
 from quorate._core.clock import now
+from quorate._core.plan import PROBE_INTERVAL
 from quorate._core.transport import CallMetadata, Setup, channel_arguments, target, wrap_methods
 from quorate.options import ClientOptions
 from quorate.v1 import KeepAliveRequest
@@ -199,8 +200,7 @@ class Stop:
             end()
 
 
-PROBE_INTERVAL = 1.0
-"""Time between two probes of an agent while a call waits there, and the time that the agent has to answer, in seconds."""
+type JoinProbe = Callable[[Callable[[], object]], AbstractContextManager[None]]
 
 
 class Silence(Exception):
@@ -214,7 +214,8 @@ class Reader[M]:
         self._call = call
         self.idle = idle
         self._reading_since: float | None = None
-        self._silent = False
+        self.is_silent = False
+        """Whether the stream was ended because its agent is silent."""
         self._ended = threading.Event()
         self._watchdog = threading.Thread(target=self._look, name="quorate watch", daemon=True)
         self._watchdog.start()
@@ -230,7 +231,7 @@ class Reader[M]:
         try:
             return next(self._call, None)
         except grpc.RpcError:
-            if self._silent:
+            if self.is_silent:
                 raise Silence from None
             raise
         finally:
@@ -242,9 +243,13 @@ class Reader[M]:
             since = self._reading_since
             left = self.idle if since is None else since + self.idle - time.monotonic()
             if left <= 0:
-                self._silent = True
-                self._call.cancel()
+                self.silence()
                 return
+
+    def silence(self) -> None:
+        """Ends the stream because its agent is silent. Reads raise `Silence`."""
+        self.is_silent = True
+        self._call.cancel()
 
     def close(self) -> None:
         """Ends the stream."""
@@ -345,38 +350,50 @@ class Race[S, A]:
             call.cancel()
 
 
-def long_call[S, A](method: Method[S, A], request: S, timeout: float | None, probe: Callable[[], object]) -> A:
-    """Makes a call that may wait for a long time. ``probe`` checks the agent each second meanwhile.
+class Call[A]:
+    """A call that starts at once, and that another thread can end. Use it as a context manager."""
 
-    Raises:
-        grpc.RpcError: The call failed.
-        Silence: The agent does not respond to ``probe``.
-    """
-    end = math.inf if timeout is None else time.monotonic() + timeout
-    call = method.future(request, timeout=timeout)
-    try:
-        while True:
-            try:
-                return call.result(timeout=PROBE_INTERVAL)
-            except grpc.FutureTimeoutError:
-                if end - time.monotonic() < PROBE_INTERVAL:
-                    # The call ends before a probe would.
-                    continue
-                try:
-                    probe()
-                except Silence:
-                    if not call.done():
-                        raise
-    finally:
-        call.cancel()
+    def __init__[S](self, method: Method[S, A], request: S, timeout: float | None) -> None:
+        self._call = method.future(request, timeout=timeout)
+
+    def wait(self, timeout: float | None) -> bool:
+        """Waits up to ``timeout`` seconds; returns whether the call has ended."""
+        try:
+            with suppress(grpc.RpcError, grpc.FutureCancelledError):
+                self._call.result(timeout)
+        except grpc.FutureTimeoutError:
+            return False
+        return True
+
+    def result(self) -> A:
+        """Waits for the answer.
+
+        Raises:
+            grpc.RpcError: The call failed.
+            Silence: The call was cancelled.
+        """
+        try:
+            return self._call.result()
+        except grpc.FutureCancelledError:
+            raise Silence from None
+
+    def cancel(self) -> None:
+        """Ends the call, unless it has its answer."""
+        self._call.cancel()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.cancel()
 
 
 def keep_alive(
-    method: Any, token: str, pace: float, renewed: Callable[[float], None], probe: Callable[[], object], stop: Stop
+    method: Any, token: str, pace: float, renewed: Callable[[float], None], join_probe: JoinProbe, stop: Stop
 ) -> None:
     """Sends keepalives to one agent until that fails. Calls ``renewed`` with the time at which each answered one was sent.
 
-    While an answer is late, ``probe`` checks the agent.
+    While an answer is late, it uses the probe of the agent: ``join_probe`` takes the function to call on silence.
 
     Raises:
         grpc.RpcError: The stream failed or ended.
@@ -384,7 +401,7 @@ def keep_alive(
     """
     signs = _Outgoing[KeepAliveRequest]()
     call = method(signs)
-    answers: queue.SimpleQueue[grpc.RpcError | None] = queue.SimpleQueue()
+    answers: queue.SimpleQueue[Exception | None] = queue.SimpleQueue()
 
     def read() -> None:
         try:
@@ -401,7 +418,7 @@ def keep_alive(
         while True:
             sent = now()
             signs.give(KeepAliveRequest(session=token))
-            _answered(answers, pace, probe)
+            _answered(answers, pace, join_probe)
             renewed(sent)
             try:
                 # Any message before the next keepalive is the end of the stream: the session is over, or the agent is
@@ -417,21 +434,18 @@ def keep_alive(
         reader.join()
 
 
-def _answered(answers: queue.SimpleQueue[grpc.RpcError | None], limit: float, probe: Callable[[], object]) -> None:
+def _answered(answers: queue.SimpleQueue[Exception | None], limit: float, join_probe: JoinProbe) -> None:
     """Waits for an answer. Raises `Silence` when it is late, or when the agent does not respond at all."""
-    while limit > 2 * PROBE_INTERVAL:
-        try:
-            _take(answers, PROBE_INTERVAL)
-        except Silence:
-            begun = now()
-            probe()
-            limit -= PROBE_INTERVAL + now() - begun
-        else:
-            return
-    _take(answers, max(limit, 0.0))
+    try:
+        _take(answers, min(limit, PROBE_INTERVAL))
+    except Silence:
+        if limit <= PROBE_INTERVAL:
+            raise
+        with join_probe(lambda: answers.put(Silence())):
+            _take(answers, limit - PROBE_INTERVAL)
 
 
-def _take(answers: queue.SimpleQueue[grpc.RpcError | None], timeout: float) -> None:
+def _take(answers: queue.SimpleQueue[Exception | None], timeout: float) -> None:
     """Returns when the next answer comes. Raises the error with which the stream ended."""
     try:
         error = answers.get(timeout=timeout)

@@ -13,18 +13,21 @@ from typing import TYPE_CHECKING
 import grpc
 
 from quorate import v1
-from quorate._core.failure import Failure, NotConnected
+from quorate._core.failure import NotConnected
 from quorate._core.fork import warn_of_inherited_streams
 from quorate._core.key import CurrentKey
 from quorate._core.key_retry import KeyRetry
 from quorate._core.log import LOG
 from quorate._core.outcome import Outcome
 from quorate._core.plaintext import Resolver, needs_guard
-from quorate._core.plan import Plan
+from quorate._core.plan import PROBE_INTERVAL, Plan
+from quorate._core.route import SEARCH_TIME
 from quorate._core.tls import TlsFiles
 from quorate._core.transport import CallMetadata, Fallback, is_socket
 from quorate._sync import io
 from quorate._sync.link import Link
+from quorate._sync.probe import REQUEST, Probe, ProbeUser
+from quorate._sync.routine import Routines
 from quorate.errors import ClientClosed, DeadlineExceeded, QuorateError
 from quorate.options import ClientOptions
 from quorate.v1 import access_pb2_grpc as access
@@ -99,6 +102,7 @@ class Stubs:
         self.roles: RoleServiceStub = role.RoleServiceStub(channel)
         self.sessions: SessionServiceStub = session.SessionServiceStub(channel)
         self.values: ValueServiceStub = value.ValueServiceStub(channel)
+        self._probe = Probe(endpoint, self.quorum.GetQuorum)
 
 
 class Pool:
@@ -110,6 +114,8 @@ class Pool:
         """The endpoint that answered last."""
         self.closed = False
         """Whether the client is closed."""
+        self.routines = Routines()
+        """The probes and the renewals of quorum leases."""
         self._stale: dict[int, object] = {}
         """The endpoints whose last data was stale, each with a marker of the call that noticed it."""
         self._key = CurrentKey(options.key, options.key_file)
@@ -141,9 +147,9 @@ class Pool:
             return None
         return self._tls or (Resolver(endpoint) if needs_guard(endpoint, self._key.get()) else None)
 
-    def key_retry(self) -> KeyRetry:
-        """Makes the record of the key for a call or a stream."""
-        return KeyRetry(self._key, len(self.options.endpoints))
+    def key_retry(self, endpoints: int | None = None) -> KeyRetry:
+        """Makes the record of the key for a call or a stream that tries this number of endpoints. Default: all."""
+        return KeyRetry(self._key, endpoints or len(self.options.endpoints))
 
     def stubs(self, index: int, retry: KeyRetry, timeout: float | None = None) -> Stubs:
         """Begins an attempt at an endpoint. Keep the stubs until the attempt is over.
@@ -223,7 +229,7 @@ class Pool:
                 with suppress(NotConnected):
                     others[index] = link.stubs_now()
         methods = {index: stubs.quorum.GetQuorum for index, stubs in others.items()}
-        return io.Race(methods, v1.GetQuorumRequest(), timeout, _is_current)
+        return io.Race(methods, REQUEST, timeout, _is_current)
 
     def _find_current(self, stale: int, timeout: float) -> int | None:
         search = self.search(stale, timeout)
@@ -258,47 +264,46 @@ class Pool:
         """Makes a call that is safe to repeat and waits for other sessions. It moves on when its agent stops responding."""
         plan = Plan(self.options, self.preferred, limit=timeout, share=False)
 
-        def probe(stubs: Stubs) -> None:
-            answer = self._probe(stubs)
-            if answer.header.stale and plan.route.has_fallen_back:
-                found = self._find_current(self.options.endpoints.index(stubs.endpoint), plan.search_time)
-                if found is not None:
+        def attempt(stubs: Stubs, left: float | None) -> A:
+            with io.Call(method(stubs), request, left) as call:
+                if not call.wait(PROBE_INTERVAL):
+                    with self.join_probe(stubs, call.cancel):
+                        self._attend(call, stubs, plan)
+                return call.result()
+
+        return self._run(plan, attempt)
+
+    def _attend[A](self, call: io.Call[A], stubs: Stubs, plan: Plan) -> None:
+        """Waits for the end of a call. After a fallback, raises `_Move` when its agent is stale and another is current."""
+        index, span = self.options.endpoints.index(stubs.endpoint), PROBE_INTERVAL
+        while not call.wait(span):
+            answer, span = stubs._probe.answer, SEARCH_TIME
+            if answer is not None and not answer.header.stale:
+                self.prefer(index)
+            elif answer is not None and plan.route.has_fallen_back:
+                found = self._find_current(index, plan.search_time)
+                if found is not None and not call.wait(0):
                     raise _Move(found)
 
-        return self._run(plan, lambda stubs, left: io.long_call(method(stubs), request, left, lambda: probe(stubs)))
-
-    def probe(self, stubs: Stubs) -> bool:
-        """Checks that an agent responds. Returns whether it has quorum.
-
-        Raises:
-            Silence: The agent does not respond.
-        """
-        answer = self._probe(stubs)
-        return answer.quorum.granted
-
-    def _probe(self, stubs: Stubs) -> v1.GetQuorumResponse:
-        try:
-            answer = stubs.quorum.GetQuorum(v1.GetQuorumRequest(), timeout=io.PROBE_INTERVAL)
-        except grpc.RpcError as error:
-            if Failure(stubs.endpoint, error).is_silence:
-                raise io.Silence from None
-            return v1.GetQuorumResponse()
-        if not answer.header.stale:
-            self.prefer(self.options.endpoints.index(stubs.endpoint))
-        return answer
+    def join_probe(self, stubs: Stubs, on_silence: Callable[[], object]) -> ProbeUser:
+        """Has ``on_silence`` called when an agent stops responding, until the result is closed."""
+        return stubs._probe.join(self.routines, on_silence)
 
     def answers(self, error: DeadlineExceeded) -> bool:
         """Returns whether the agent where a call timed out has quorum. If so, the call waited for other sessions."""
         if not error.tried:
             return False
         try:
-            return self.probe(self._links[self.options.endpoints.index(error.tried[-1].endpoint)].stubs_now())
-        except io.Silence, NotConnected:
+            stubs = self._links[self.options.endpoints.index(error.tried[-1].endpoint)].stubs_now()
+            answer = stubs.quorum.GetQuorum(REQUEST, timeout=SEARCH_TIME)
+        except grpc.RpcError:
             return False
+        return answer.quorum.granted
 
     def close(self) -> None:
         """Closes all connections, and ends all calls."""
         self.closed = True
+        self.routines.close()
         for link in self._links_by_pid.get(os.getpid(), ()):
             link.close()
 

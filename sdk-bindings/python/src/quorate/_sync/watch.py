@@ -1,6 +1,7 @@
 # Made from src/quorate/_aio/watch.py by tools/make_sync.py. Do not edit.
 """Watches: streams that reconnect and resume automatically."""
 
+import time
 from collections import deque
 from collections.abc import Callable, Iterator
 from typing import Any, Protocol
@@ -16,6 +17,7 @@ from quorate._core.span import Span, timeout_of
 from quorate._core.transport import Fallback
 from quorate._sync import io
 from quorate._sync.pool import Pool, Search, Stubs
+from quorate._sync.probe import ProbeUser
 from quorate.errors import Tried
 
 
@@ -29,8 +31,9 @@ class Watch[M: Message](Iterator[M]):
     """A stream of messages that continues at any agent: a snapshot first, then changes, and bookmarks while nothing
     changes.
 
-    When the stream breaks, ends or is silent, the watch continues after its last message, at the next endpoint. The agent
-    then sends a snapshot with a ``reason``: ``RESUMED`` means that there is no gap. ``LAGGED`` and ``HISTORY_DROPPED`` mean
+    When the stream breaks or ends, the watch continues after its last message, at the next endpoint. It does so within 2 s
+    when its agent stops responding, and after 15 s without a message from an agent that responds otherwise. The next agent
+    sends a snapshot with a ``reason``: ``RESUMED`` means that there is no gap. ``LAGGED`` and ``HISTORY_DROPPED`` mean
     that changes are missing, and that the snapshot replaces them. ``ACCESS_CHANGED`` replaces the state, too: the client
     may now see other paths. The watch returns all of these messages.
 
@@ -61,10 +64,13 @@ class Watch[M: Message](Iterator[M]):
         limit = timeout_of("give_up_after", give_up_after)
         strict = pool.options.require_quorum
         self._resume = Resume(pool.options.endpoints, pool.preferred, a_text("cursor", cursor), limit, strict=strict)
+        self._next: tuple[int, float] | None = None
+        """The endpoint and time of the next attempt. It outlives a cancelled read, so that short reads make progress."""
         self._search: Search | None = None
         self._reader: io.Reader[M] | None = None
         self._stubs: Stubs | None = None
         """Keeps the channel of the stream open."""
+        self._probe_user: ProbeUser | None = None
         self._retry = pool.key_retry()
         self._index = 0
         self._closed = False
@@ -86,8 +92,12 @@ class Watch[M: Message](Iterator[M]):
 
     @property
     def stale(self) -> bool:
-        """Whether the last message, which may be a bookmark, came from an agent that is cut off or has not joined."""
-        return self._resume.stale or self._origin.is_forked
+        """Whether the last message, which may be a bookmark, came from an agent that is cut off or has not joined.
+
+        It is also true from when the agent stops responding until the next message.
+        """
+        reader = self._reader
+        return bool(reader and reader.is_silent) or self._resume.stale or self._origin.is_forked
 
     def __iter__(self) -> Watch[M]:
         return self
@@ -111,7 +121,11 @@ class Watch[M: Message](Iterator[M]):
             self._open()
         elif (message := self._read(reader)) is not None:
             self._received(message)
-            return self._batcher.add(message) if self._batcher else [message]
+            if batch := self._batcher.add(message) if self._batcher else [message]:
+                self._resume.delivered()
+                if not self._probe_user:
+                    self._join_probe()
+            return batch
         return []
 
     def _read(self, reader: io.Reader[M]) -> M | None:
@@ -123,8 +137,8 @@ class Watch[M: Message](Iterator[M]):
             self._drop()
             self._failed(error)
         except io.Silence:
-            self._drop()
             self._resume.ended(Tried(endpoint, "silent", silent=True))
+            self._drop()
         else:
             if message is not None:
                 return message
@@ -161,17 +175,21 @@ class Watch[M: Message](Iterator[M]):
         self._resume.searched(found)
 
     def _open(self) -> None:
-        attempt = self._resume.step()
-        if attempt.pause:
-            self._closing.wait(0, attempt.pause)
+        if not self._next:
+            attempt = self._resume.step()
+            self._next = (attempt.index, time.monotonic() + attempt.pause)
+        index, due = self._next
+        if (pause := due - time.monotonic()) > 0:
+            self._closing.wait(0, pause)
+        self._next = None
         if self._closed:
             return
         if self._batcher:
             self._batcher.discard()
-        self._index = attempt.index
-        self._resume.opened()
+        self._index = index
+        is_probed = self._resume.opened()
         try:
-            self._stubs = stubs = self._pool.stubs(attempt.index, self._retry)
+            self._stubs = stubs = self._pool.stubs(index, self._retry)
         except grpc.RpcError as error:
             self._failed(error)
             return
@@ -180,14 +198,30 @@ class Watch[M: Message](Iterator[M]):
         with Fallback(self._resume.route.has_fallen_back):
             call = self._open_stream(stubs, self._resume.cursor)
         self._reader = io.Reader(call, self._idle)
+        if is_probed:
+            self._join_probe()
+        self._drop_if_closed()
+
+    def _join_probe(self) -> None:
+        """Has the stream end when its agent is silent."""
+        if (reader := self._reader) and (stubs := self._stubs):
+            self._probe_user = self._pool.join_probe(stubs, reader.silence)
+            self._drop_if_closed()
+
+    def _drop_if_closed(self) -> None:
+        # Another thread may have closed the watch, and missed what was just made.
         if self._closed:
-            # Another thread has closed the watch, and may have missed this stream.
             self._drop()
 
     def _drop(self) -> None:
         reader, self._reader, self._stubs = self._reader, None, None
-        if reader:
-            reader.close()
+        user, self._probe_user = self._probe_user, None
+        try:
+            if reader:
+                reader.close()
+        finally:
+            if user:
+                user.close()
 
     def close(self) -> None:
         """Ends the watch."""

@@ -32,24 +32,56 @@ class _DeparturePolicyEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_Depar
     DEPARTURE_POLICY_UNSPECIFIED: _DeparturePolicy.ValueType  # 0
     """The same as DEPARTURE_POLICY_ABORT."""
     DEPARTURE_POLICY_ABORT: _DeparturePolicy.ValueType  # 1
-    """The generation is broken, and nobody passes."""
+    """The generation is broken: nobody passes, or nobody leaves without an error."""
     DEPARTURE_POLICY_WAIT: _DeparturePolicy.ValueType  # 2
-    """The barrier waits for another participant in its place."""
+    """The barrier waits for another participant in its place. One that was inside counts as having left."""
     DEPARTURE_POLICY_SHRINK: _DeparturePolicy.ValueType  # 3
-    """The barrier waits for one participant fewer."""
+    """The barrier waits for one participant fewer. One that was inside counts as having left."""
 
 class DeparturePolicy(_DeparturePolicy, metaclass=_DeparturePolicyEnumTypeWrapper):
-    """Policy for a participant that leaves before all have arrived."""
+    """Policy for a participant whose session ends while it waits, or while it is inside a double barrier."""
 
 DEPARTURE_POLICY_UNSPECIFIED: DeparturePolicy.ValueType  # 0
 """The same as DEPARTURE_POLICY_ABORT."""
 DEPARTURE_POLICY_ABORT: DeparturePolicy.ValueType  # 1
-"""The generation is broken, and nobody passes."""
+"""The generation is broken: nobody passes, or nobody leaves without an error."""
 DEPARTURE_POLICY_WAIT: DeparturePolicy.ValueType  # 2
-"""The barrier waits for another participant in its place."""
+"""The barrier waits for another participant in its place. One that was inside counts as having left."""
 DEPARTURE_POLICY_SHRINK: DeparturePolicy.ValueType  # 3
-"""The barrier waits for one participant fewer."""
+"""The barrier waits for one participant fewer. One that was inside counts as having left."""
 Global___DeparturePolicy: _TypeAlias = DeparturePolicy  # noqa: Y015
+
+class _AbsenceReason:
+    ValueType = _typing.NewType("ValueType", _builtins.int)
+    V: _TypeAlias = ValueType  # noqa: Y015
+
+class _AbsenceReasonEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_AbsenceReason.ValueType], _builtins.type):
+    DESCRIPTOR: _descriptor.EnumDescriptor
+    ABSENCE_REASON_UNSPECIFIED: _AbsenceReason.ValueType  # 0
+    """Never sent."""
+    ABSENCE_REASON_LATE: _AbsenceReason.ValueType  # 1
+    """It has not arrived, or has not asked to leave."""
+    ABSENCE_REASON_DIED: _AbsenceReason.ValueType  # 2
+    """Its session expired or was ended by an operator, or its node left the view."""
+    ABSENCE_REASON_LEFT: _AbsenceReason.ValueType  # 3
+    """It closed its session, or ended its call."""
+    ABSENCE_REASON_ABORTED: _AbsenceReason.ValueType  # 4
+    """It aborted the generation."""
+
+class AbsenceReason(_AbsenceReason, metaclass=_AbsenceReasonEnumTypeWrapper):
+    """Reason why a participant is missing."""
+
+ABSENCE_REASON_UNSPECIFIED: AbsenceReason.ValueType  # 0
+"""Never sent."""
+ABSENCE_REASON_LATE: AbsenceReason.ValueType  # 1
+"""It has not arrived, or has not asked to leave."""
+ABSENCE_REASON_DIED: AbsenceReason.ValueType  # 2
+"""Its session expired or was ended by an operator, or its node left the view."""
+ABSENCE_REASON_LEFT: AbsenceReason.ValueType  # 3
+"""It closed its session, or ended its call."""
+ABSENCE_REASON_ABORTED: AbsenceReason.ValueType  # 4
+"""It aborted the generation."""
+Global___AbsenceReason: _TypeAlias = AbsenceReason  # noqa: Y015
 
 @_typing.final
 class BarrierPlan(_message.Message):
@@ -60,16 +92,17 @@ class BarrierPlan(_message.Message):
     COUNT_FIELD_NUMBER: _builtins.int
     MEMBERS_FIELD_NUMBER: _builtins.int
     GROUP_FIELD_NUMBER: _builtins.int
+    RENDEZVOUS_FIELD_NUMBER: _builtins.int
     IS_DOUBLE_FIELD_NUMBER: _builtins.int
     DEPARTURE_FIELD_NUMBER: _builtins.int
     DEADLINE_FIELD_NUMBER: _builtins.int
     STAYS_OPEN_FIELD_NUMBER: _builtins.int
     count: _builtins.int
-    """This number of sessions, 1 or more."""
+    """This number of participants, 1 or more. Further ones wait for the next generation."""
     is_double: _builtins.bool
     """True if the participants also wait for each other when they leave."""
     departure: Global___DeparturePolicy.ValueType
-    """Policy for a participant that leaves before all have arrived."""
+    """Policy for a participant whose session ends while it waits, or while it is inside. A rendezvous ignores it, and goes on."""
     stays_open: _builtins.bool
     """True if the barrier stays open after all participants have arrived. Sessions that enter later pass at once, until
     AbortBarrier closes the barrier or a majority of the voters restarts. Not allowed with `is_double`.
@@ -77,7 +110,7 @@ class BarrierPlan(_message.Message):
     @_builtins.property
     def members(self) -> Global___MemberParties:
         """One session through each member that has these labels. The members are those of the view when the first
-        participant arrives.
+        participant arrives. Labels that no member has are refused.
         """
 
     @_builtins.property
@@ -85,8 +118,14 @@ class BarrierPlan(_message.Message):
         """All sessions of a group."""
 
     @_builtins.property
+    def rendezvous(self) -> Global___RendezvousParties:
+        """A number of sessions that may change from generation to generation."""
+
+    @_builtins.property
     def deadline(self) -> _duration_pb2.Duration:
-        """Maximum duration of a generation, from the first arrival to the last; unlimited if unset."""
+        """Maximum duration of a generation, from the first arrival to the last; unlimited if unset. After it, the generation is
+        broken, unless it is a rendezvous that can go on without the late.
+        """
 
     def __init__(
         self,
@@ -94,16 +133,17 @@ class BarrierPlan(_message.Message):
         count: _builtins.int = ...,
         members: Global___MemberParties | None = ...,
         group: Global___GroupParties | None = ...,
+        rendezvous: Global___RendezvousParties | None = ...,
         is_double: _builtins.bool = ...,
         departure: Global___DeparturePolicy.ValueType = ...,
         deadline: _duration_pb2.Duration | None = ...,
         stays_open: _builtins.bool = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["count", b"count", "deadline", b"deadline", "group", b"group", "members", b"members", "parties", b"parties"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["count", b"count", "deadline", b"deadline", "group", b"group", "members", b"members", "parties", b"parties", "rendezvous", b"rendezvous"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["count", b"count", "deadline", b"deadline", "departure", b"departure", "group", b"group", "is_double", b"is_double", "members", b"members", "parties", b"parties", "stays_open", b"stays_open"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["count", b"count", "deadline", b"deadline", "departure", b"departure", "group", b"group", "is_double", b"is_double", "members", b"members", "parties", b"parties", "rendezvous", b"rendezvous", "stays_open", b"stays_open"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_parties: _TypeAlias = _typing.Literal["count", "members", "group"]  # noqa: Y015
+    _WhichOneofReturnType_parties: _TypeAlias = _typing.Literal["count", "members", "group", "rendezvous"]  # noqa: Y015
     _WhichOneofArgType_parties: _TypeAlias = _typing.Literal["parties", b"parties"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_parties) -> _WhichOneofReturnType_parties | None: ...
 
@@ -164,7 +204,7 @@ class GroupParties(_message.Message):
     name: _builtins.str
     """Name of the group: at most 128 bytes."""
     least: _builtins.int
-    """Minimum number of sessions in the group."""
+    """Minimum number of participants, with every departure policy."""
     def __init__(
         self,
         *,
@@ -178,6 +218,42 @@ class GroupParties(_message.Message):
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___GroupParties: _TypeAlias = GroupParties  # noqa: Y015
+
+@_typing.final
+class RendezvousParties(_message.Message):
+    """A rendezvous. Each generation waits for the participants of the last one whose sessions live, and takes in newcomers.
+    At the deadline of the plan it goes on without the late, if `least` and more than half of those participants are there.
+    """
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    LEAST_FIELD_NUMBER: _builtins.int
+    MOST_FIELD_NUMBER: _builtins.int
+    LAST_CALL_FIELD_NUMBER: _builtins.int
+    least: _builtins.int
+    """Minimum number of participants, 1 or more."""
+    most: _builtins.int
+    """Maximum number of participants, at least `least`. Further ones wait as spares until a place is free."""
+    @_builtins.property
+    def last_call(self) -> _duration_pb2.Duration:
+        """Time to wait for further arrivals, from the moment when `least` are there; none if unset. It applies to the first
+        generation, and after the loss of a participant.
+        """
+
+    def __init__(
+        self,
+        *,
+        least: _builtins.int = ...,
+        most: _builtins.int = ...,
+        last_call: _duration_pb2.Duration | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["last_call", b"last_call"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["last_call", b"last_call", "least", b"least", "most", b"most"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RendezvousParties: _TypeAlias = RendezvousParties  # noqa: Y015
 
 @_typing.final
 class Barrier(_message.Message):
@@ -198,6 +274,7 @@ class Barrier(_message.Message):
     OPEN_FIELD_NUMBER: _builtins.int
     ARRIVED_COUNT_FIELD_NUMBER: _builtins.int
     LEAVING_COUNT_FIELD_NUMBER: _builtins.int
+    ABSENT_FIELD_NUMBER: _builtins.int
     path: _builtins.str
     """Path of the barrier."""
     generation: _builtins.int
@@ -236,6 +313,10 @@ class Barrier(_message.Message):
     def past(self) -> _containers.RepeatedCompositeFieldContainer[Global___PastGeneration]:
         """Results of the last generations: at most 16."""
 
+    @_builtins.property
+    def absent(self) -> _containers.RepeatedCompositeFieldContainer[Global___AbsentParticipant]:
+        """Participants that are known to be missing, with the reasons: at most 1,000."""
+
     def __init__(
         self,
         *,
@@ -252,14 +333,137 @@ class Barrier(_message.Message):
         open: _builtins.bool = ...,
         arrived_count: _builtins.int = ...,
         leaving_count: _builtins.int = ...,
+        absent: _abc.Iterable[Global___AbsentParticipant] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["plan", b"plan"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["arrived_count", b"arrived_count", "arrived_session_ids", b"arrived_session_ids", "generation", b"generation", "inside", b"inside", "leaving_count", b"leaving_count", "leaving_session_ids", b"leaving_session_ids", "missing", b"missing", "missing_nodes", b"missing_nodes", "missing_session_ids", b"missing_session_ids", "open", b"open", "past", b"past", "path", b"path", "plan", b"plan"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["absent", b"absent", "arrived_count", b"arrived_count", "arrived_session_ids", b"arrived_session_ids", "generation", b"generation", "inside", b"inside", "leaving_count", b"leaving_count", "leaving_session_ids", b"leaving_session_ids", "missing", b"missing", "missing_nodes", b"missing_nodes", "missing_session_ids", b"missing_session_ids", "open", b"open", "past", b"past", "path", b"path", "plan", b"plan"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___Barrier: _TypeAlias = Barrier  # noqa: Y015
+
+@_typing.final
+class BarrierResult(_message.Message):
+    """Result of a generation that was passed. Only `rank` differs among its participants."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    TOKEN_FIELD_NUMBER: _builtins.int
+    RANK_FIELD_NUMBER: _builtins.int
+    SIZE_FIELD_NUMBER: _builtins.int
+    PARTICIPANTS_FIELD_NUMBER: _builtins.int
+    ABSENT_FIELD_NUMBER: _builtins.int
+    ABSENT_TOTAL_FIELD_NUMBER: _builtins.int
+    rank: _builtins.int
+    """Rank of the caller, from 0 to `size` - 1. A participant of the previous generation keeps its rank if that is below
+    `size`. Unset if the caller was no participant, as at a barrier that was open already.
+    """
+    size: _builtins.int
+    """Number of participants."""
+    absent_total: _builtins.int
+    """Number of such participants."""
+    @_builtins.property
+    def token(self) -> _name_pb2.Token:
+        """Fencing token: higher than that of every earlier generation, also after a restart of all agents."""
+
+    @_builtins.property
+    def participants(self) -> _containers.RepeatedCompositeFieldContainer[Global___BarrierParticipant]:
+        """The participants in the order of their ranks; empty without `with_participants`."""
+
+    @_builtins.property
+    def absent(self) -> _containers.RepeatedCompositeFieldContainer[Global___AbsentParticipant]:
+        """Those that were expected, or took part in the previous generation, and are not in this one: at most 16, or 1,000
+        with `with_participants`.
+        """
+
+    def __init__(
+        self,
+        *,
+        token: _name_pb2.Token | None = ...,
+        rank: _builtins.int | None = ...,
+        size: _builtins.int = ...,
+        participants: _abc.Iterable[Global___BarrierParticipant] | None = ...,
+        absent: _abc.Iterable[Global___AbsentParticipant] | None = ...,
+        absent_total: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_rank", b"_rank", "rank", b"rank", "token", b"token"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_rank", b"_rank", "absent", b"absent", "absent_total", b"absent_total", "participants", b"participants", "rank", b"rank", "size", b"size", "token", b"token"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    _WhichOneofReturnType__rank: _TypeAlias = _typing.Literal["rank"]  # noqa: Y015
+    _WhichOneofArgType__rank: _TypeAlias = _typing.Literal["_rank", b"_rank"]  # noqa: Y015
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__rank) -> _WhichOneofReturnType__rank | None: ...
+
+Global___BarrierResult: _TypeAlias = BarrierResult  # noqa: Y015
+
+@_typing.final
+class BarrierParticipant(_message.Message):
+    """A participant of a generation."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    NAME_FIELD_NUMBER: _builtins.int
+    SESSION_ID_FIELD_NUMBER: _builtins.int
+    NODE_NAME_FIELD_NUMBER: _builtins.int
+    VALUE_FIELD_NUMBER: _builtins.int
+    name: _builtins.str
+    """Name that it gave as `participant`; empty for none."""
+    session_id: _builtins.str
+    """Public id of its session."""
+    node_name: _builtins.str
+    """Name of the node through which it arrived."""
+    value: _builtins.bytes
+    """Value that it gave."""
+    def __init__(
+        self,
+        *,
+        name: _builtins.str = ...,
+        session_id: _builtins.str = ...,
+        node_name: _builtins.str = ...,
+        value: _builtins.bytes = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["name", b"name", "node_name", b"node_name", "session_id", b"session_id", "value", b"value"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___BarrierParticipant: _TypeAlias = BarrierParticipant  # noqa: Y015
+
+@_typing.final
+class AbsentParticipant(_message.Message):
+    """A participant that is missing. Each text is empty if it is unknown."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    NAME_FIELD_NUMBER: _builtins.int
+    SESSION_ID_FIELD_NUMBER: _builtins.int
+    NODE_NAME_FIELD_NUMBER: _builtins.int
+    REASON_FIELD_NUMBER: _builtins.int
+    name: _builtins.str
+    """Name that it gave as `participant`."""
+    session_id: _builtins.str
+    """Public id of its session."""
+    node_name: _builtins.str
+    """Name of its node."""
+    reason: Global___AbsenceReason.ValueType
+    """Why it is missing."""
+    def __init__(
+        self,
+        *,
+        name: _builtins.str = ...,
+        session_id: _builtins.str = ...,
+        node_name: _builtins.str = ...,
+        reason: Global___AbsenceReason.ValueType = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["name", b"name", "node_name", b"node_name", "reason", b"reason", "session_id", b"session_id"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___AbsentParticipant: _TypeAlias = AbsentParticipant  # noqa: Y015
 
 @_typing.final
 class PastGeneration(_message.Message):
@@ -270,22 +474,28 @@ class PastGeneration(_message.Message):
     GENERATION_FIELD_NUMBER: _builtins.int
     RELEASED_FIELD_NUMBER: _builtins.int
     BROKEN_FIELD_NUMBER: _builtins.int
+    ABSENT_FIELD_NUMBER: _builtins.int
     generation: _builtins.int
     """Number of the generation."""
     released: _builtins.bool
     """True if its participants passed."""
     broken: _builtins.str
     """Human-readable reason why the generation was broken; empty if it was not."""
+    @_builtins.property
+    def absent(self) -> _containers.RepeatedCompositeFieldContainer[Global___AbsentParticipant]:
+        """For a generation that was broken: the first 16 participants that were missing."""
+
     def __init__(
         self,
         *,
         generation: _builtins.int = ...,
         released: _builtins.bool = ...,
         broken: _builtins.str = ...,
+        absent: _abc.Iterable[Global___AbsentParticipant] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["broken", b"broken", "generation", b"generation", "released", b"released"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["absent", b"absent", "broken", b"broken", "generation", b"generation", "released", b"released"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -303,13 +513,16 @@ class EnterBarrierRequest(_message.Message):
     REQUEST_ID_FIELD_NUMBER: _builtins.int
     PARTICIPANT_FIELD_NUMBER: _builtins.int
     GENERATION_FIELD_NUMBER: _builtins.int
+    VALUE_FIELD_NUMBER: _builtins.int
+    WITH_PARTICIPANTS_FIELD_NUMBER: _builtins.int
     session: _builtins.str
     """Secret of the session, as returned by OpenSession. Empty: the agent opens a session for this call."""
     path: _builtins.str
     """Path of the barrier."""
     request_id: _builtins.str
     """Idempotency key: at most 128 bytes. Retry with the same key. Without a key, a retry may enter the next generation
-    if all participants have arrived in the meantime.
+    if all participants have arrived in the meantime. Without a session and a name, the key identifies the caller: use
+    one that no other call uses, such as a UUID.
     """
     participant: _builtins.str
     """Name of the caller that outlives its session, such as "worker-3": at most 128 bytes, unique among the participants;
@@ -318,8 +531,12 @@ class EnterBarrierRequest(_message.Message):
     """
     generation: _builtins.int
     """Generation to pass: one more than the last generation that the caller passed. If that generation has already been
-    released, the call returns at once. 0 means the current generation.
+    released, the call returns at once. If it was broken, it is tried again. 0 means the current generation.
     """
+    value: _builtins.bytes
+    """Data for the other participants: at most 64 KiB, and 1 MiB for all that wait."""
+    with_participants: _builtins.bool
+    """True to get all participants and their values in the result."""
     @_builtins.property
     def plan(self) -> Global___BarrierPlan:
         """Settings of the barrier."""
@@ -333,10 +550,12 @@ class EnterBarrierRequest(_message.Message):
         request_id: _builtins.str = ...,
         participant: _builtins.str = ...,
         generation: _builtins.int = ...,
+        value: _builtins.bytes = ...,
+        with_participants: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["plan", b"plan"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["generation", b"generation", "participant", b"participant", "path", b"path", "plan", b"plan", "request_id", b"request_id", "session", b"session"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["generation", b"generation", "participant", b"participant", "path", b"path", "plan", b"plan", "request_id", b"request_id", "session", b"session", "value", b"value", "with_participants", b"with_participants"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -350,21 +569,27 @@ class EnterBarrierResponse(_message.Message):
 
     HEADER_FIELD_NUMBER: _builtins.int
     GENERATION_FIELD_NUMBER: _builtins.int
+    RESULT_FIELD_NUMBER: _builtins.int
     generation: _builtins.int
     """Number of the generation that the caller passed."""
     @_builtins.property
     def header(self) -> _common_pb2.ResponseHeader:
         """Cluster state that this response reflects."""
 
+    @_builtins.property
+    def result(self) -> Global___BarrierResult:
+        """Result of the generation. It may be unset while a member runs 0.4.0, and for a generation that passed long ago."""
+
     def __init__(
         self,
         *,
         header: _common_pb2.ResponseHeader | None = ...,
         generation: _builtins.int = ...,
+        result: Global___BarrierResult | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header", "result", b"result"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["generation", b"generation", "header", b"header"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["generation", b"generation", "header", b"header", "result", b"result"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -443,16 +668,22 @@ class BarrierPassed(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 
     GENERATION_FIELD_NUMBER: _builtins.int
+    RESULT_FIELD_NUMBER: _builtins.int
     generation: _builtins.int
     """Number of the generation that the caller passed."""
+    @_builtins.property
+    def result(self) -> Global___BarrierResult:
+        """Result of the generation, as in EnterBarrierResponse."""
+
     def __init__(
         self,
         *,
         generation: _builtins.int = ...,
+        result: Global___BarrierResult | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["result", b"result"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["generation", b"generation"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["generation", b"generation", "result", b"result"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -496,21 +727,27 @@ class LeaveBarrierResponse(_message.Message):
 
     HEADER_FIELD_NUMBER: _builtins.int
     GENERATION_FIELD_NUMBER: _builtins.int
+    ABSENT_FIELD_NUMBER: _builtins.int
     generation: _builtins.int
     """Number of the generation that the caller left."""
     @_builtins.property
     def header(self) -> _common_pb2.ResponseHeader:
         """Cluster state that this response reflects."""
 
+    @_builtins.property
+    def absent(self) -> _containers.RepeatedCompositeFieldContainer[Global___AbsentParticipant]:
+        """The first 16 participants whose sessions ended inside. For a caller that gave up its place: those that were missing."""
+
     def __init__(
         self,
         *,
         header: _common_pb2.ResponseHeader | None = ...,
         generation: _builtins.int = ...,
+        absent: _abc.Iterable[Global___AbsentParticipant] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["header", b"header"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["generation", b"generation", "header", b"header"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["absent", b"absent", "generation", b"generation", "header", b"header"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

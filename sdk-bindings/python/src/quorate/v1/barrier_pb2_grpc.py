@@ -27,8 +27,8 @@ if _version_not_supported:
 
 class BarrierServiceStub:
     """Barriers, which a set of participants passes together or not at all. A barrier can be used again and again: each use
-    is a generation, with a rising number. A double barrier also makes its participants wait for each other when they
-    leave.
+    is a generation. All participants of a generation get the same result. A double barrier also makes its participants
+    wait for each other when they leave.
     """
 
     def __init__(self, channel):
@@ -76,8 +76,8 @@ class BarrierServiceStub:
 
 class BarrierServiceServicer:
     """Barriers, which a set of participants passes together or not at all. A barrier can be used again and again: each use
-    is a generation, with a rising number. A double barrier also makes its participants wait for each other when they
-    leave.
+    is a generation. All participants of a generation get the same result. A double barrier also makes its participants
+    wait for each other when they leave.
     """
 
     def EnterBarrier(self, request, context):
@@ -86,10 +86,14 @@ class BarrierServiceServicer:
 
         A session then keeps its place. Repeat the call with the same `request_id` to continue to wait; if all participants
         have arrived in the meantime, it returns the same response. Without a session, the agent opens one for the call: if
-        the call ends before all participants have arrived, the place is lost.
+        the call ends before all participants have arrived, the place is lost. If the agent ends, repeat the call at another
+        one with the same `request_id` or `participant`, and it takes the place over.
 
-        Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, or a participant left),
-        BARRIER_MISMATCH, LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
+        A participant that missed the end of a generation gets BARRIER_BROKEN from its next call, once.
+
+        Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, a participant left, or the others
+        went on), BARRIER_MISMATCH, BARRIER_NOT_THERE (another session took the place), CLUSTER_STATE (a member is too old
+        for results), LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -106,10 +110,10 @@ class BarrierServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def LeaveBarrier(self, request, context):
-        """Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier or their sessions have
-        ended, or until the call is cancelled or reaches its deadline. Repeat the call with the same `request_id` to
-        continue to wait. If the session is still waiting to enter the barrier, it gives up its place, and the call returns
-        at once.
+        """Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier, or until the call is
+        cancelled or reaches its deadline. Repeat the call with the same `request_id` to continue to wait. The call fails if
+        a participant aborts. If a session ends inside, the departure policy decides. If the session is still waiting to
+        enter the barrier, it gives up its place, and the call returns at once.
 
         Errors: BAD_REQUEST, SESSION_REQUIRED and the other SESSION reasons, BARRIER_BROKEN, BARRIER_NOT_THERE, NOT_SERVED,
         OUTCOME_UNKNOWN, STOPPING.
@@ -147,8 +151,8 @@ class BarrierServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def AbortBarrier(self, request, context):
-        """Breaks the current generation: nobody passes, and all waiting calls fail with the given reason. Only a participant
-        may do this.
+        """Breaks the current generation: nobody passes, and all participants get the given reason. Only a session that waits,
+        is inside, or passed the last generation may do this.
 
         The call also closes a barrier that stays open, and any session may do that. Sessions that enter later wait again.
         Safe to retry with a `request_id`.
@@ -208,8 +212,8 @@ def add_BarrierServiceServicer_to_server(servicer, server):
  # This class is part of an EXPERIMENTAL API.
 class BarrierService:
     """Barriers, which a set of participants passes together or not at all. A barrier can be used again and again: each use
-    is a generation, with a rising number. A double barrier also makes its participants wait for each other when they
-    leave.
+    is a generation. All participants of a generation get the same result. A double barrier also makes its participants
+    wait for each other when they leave.
     """
 
     @staticmethod

@@ -28,8 +28,8 @@ GRPC_VERSION: str
 
 class BarrierServiceStub:
     """Barriers, which a set of participants passes together or not at all. A barrier can be used again and again: each use
-    is a generation, with a rising number. A double barrier also makes its participants wait for each other when they
-    leave.
+    is a generation. All participants of a generation get the same result. A double barrier also makes its participants
+    wait for each other when they leave.
     """
 
     @_typing.overload
@@ -42,10 +42,14 @@ class BarrierServiceStub:
 
     A session then keeps its place. Repeat the call with the same `request_id` to continue to wait; if all participants
     have arrived in the meantime, it returns the same response. Without a session, the agent opens one for the call: if
-    the call ends before all participants have arrived, the place is lost.
+    the call ends before all participants have arrived, the place is lost. If the agent ends, repeat the call at another
+    one with the same `request_id` or `participant`, and it takes the place over.
 
-    Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, or a participant left),
-    BARRIER_MISMATCH, LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
+    A participant that missed the end of a generation gets BARRIER_BROKEN from its next call, once.
+
+    Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, a participant left, or the others
+    went on), BARRIER_MISMATCH, BARRIER_NOT_THERE (another session took the place), CLUSTER_STATE (a member is too old
+    for results), LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
     """
     AwaitBarrier: _grpc.UnaryStreamMultiCallable[_barrier_pb2.AwaitBarrierRequest, _barrier_pb2.AwaitBarrierResponse]
     """Enters a barrier as EnterBarrier does, on a stream. The stream sends a bookmark every 2 s while it waits, so that
@@ -54,10 +58,10 @@ class BarrierServiceStub:
     Errors: those of EnterBarrier.
     """
     LeaveBarrier: _grpc.UnaryUnaryMultiCallable[_barrier_pb2.LeaveBarrierRequest, _barrier_pb2.LeaveBarrierResponse]
-    """Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier or their sessions have
-    ended, or until the call is cancelled or reaches its deadline. Repeat the call with the same `request_id` to
-    continue to wait. If the session is still waiting to enter the barrier, it gives up its place, and the call returns
-    at once.
+    """Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier, or until the call is
+    cancelled or reaches its deadline. Repeat the call with the same `request_id` to continue to wait. The call fails if
+    a participant aborts. If a session ends inside, the departure policy decides. If the session is still waiting to
+    enter the barrier, it gives up its place, and the call returns at once.
 
     Errors: BAD_REQUEST, SESSION_REQUIRED and the other SESSION reasons, BARRIER_BROKEN, BARRIER_NOT_THERE, NOT_SERVED,
     OUTCOME_UNKNOWN, STOPPING.
@@ -79,8 +83,8 @@ class BarrierServiceStub:
     Errors: BAD_REQUEST, LIMIT_REACHED (watch streams), NOT_SERVED, STOPPING.
     """
     AbortBarrier: _grpc.UnaryUnaryMultiCallable[_barrier_pb2.AbortBarrierRequest, _barrier_pb2.AbortBarrierResponse]
-    """Breaks the current generation: nobody passes, and all waiting calls fail with the given reason. Only a participant
-    may do this.
+    """Breaks the current generation: nobody passes, and all participants get the given reason. Only a session that waits,
+    is inside, or passed the last generation may do this.
 
     The call also closes a barrier that stays open, and any session may do that. Sessions that enter later wait again.
     Safe to retry with a `request_id`.
@@ -92,8 +96,8 @@ class BarrierServiceStub:
 @_typing.type_check_only
 class BarrierServiceAsyncStub(BarrierServiceStub):
     """Barriers, which a set of participants passes together or not at all. A barrier can be used again and again: each use
-    is a generation, with a rising number. A double barrier also makes its participants wait for each other when they
-    leave.
+    is a generation. All participants of a generation get the same result. A double barrier also makes its participants
+    wait for each other when they leave.
     """
 
     def __init__(self, channel: _aio.Channel) -> None: ...
@@ -103,10 +107,14 @@ class BarrierServiceAsyncStub(BarrierServiceStub):
 
     A session then keeps its place. Repeat the call with the same `request_id` to continue to wait; if all participants
     have arrived in the meantime, it returns the same response. Without a session, the agent opens one for the call: if
-    the call ends before all participants have arrived, the place is lost.
+    the call ends before all participants have arrived, the place is lost. If the agent ends, repeat the call at another
+    one with the same `request_id` or `participant`, and it takes the place over.
 
-    Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, or a participant left),
-    BARRIER_MISMATCH, LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
+    A participant that missed the end of a generation gets BARRIER_BROKEN from its next call, once.
+
+    Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, a participant left, or the others
+    went on), BARRIER_MISMATCH, BARRIER_NOT_THERE (another session took the place), CLUSTER_STATE (a member is too old
+    for results), LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
     """
     AwaitBarrier: _aio.UnaryStreamMultiCallable[_barrier_pb2.AwaitBarrierRequest, _barrier_pb2.AwaitBarrierResponse]  # type: ignore[assignment]
     """Enters a barrier as EnterBarrier does, on a stream. The stream sends a bookmark every 2 s while it waits, so that
@@ -115,10 +123,10 @@ class BarrierServiceAsyncStub(BarrierServiceStub):
     Errors: those of EnterBarrier.
     """
     LeaveBarrier: _aio.UnaryUnaryMultiCallable[_barrier_pb2.LeaveBarrierRequest, _barrier_pb2.LeaveBarrierResponse]  # type: ignore[assignment]
-    """Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier or their sessions have
-    ended, or until the call is cancelled or reaches its deadline. Repeat the call with the same `request_id` to
-    continue to wait. If the session is still waiting to enter the barrier, it gives up its place, and the call returns
-    at once.
+    """Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier, or until the call is
+    cancelled or reaches its deadline. Repeat the call with the same `request_id` to continue to wait. The call fails if
+    a participant aborts. If a session ends inside, the departure policy decides. If the session is still waiting to
+    enter the barrier, it gives up its place, and the call returns at once.
 
     Errors: BAD_REQUEST, SESSION_REQUIRED and the other SESSION reasons, BARRIER_BROKEN, BARRIER_NOT_THERE, NOT_SERVED,
     OUTCOME_UNKNOWN, STOPPING.
@@ -140,8 +148,8 @@ class BarrierServiceAsyncStub(BarrierServiceStub):
     Errors: BAD_REQUEST, LIMIT_REACHED (watch streams), NOT_SERVED, STOPPING.
     """
     AbortBarrier: _aio.UnaryUnaryMultiCallable[_barrier_pb2.AbortBarrierRequest, _barrier_pb2.AbortBarrierResponse]  # type: ignore[assignment]
-    """Breaks the current generation: nobody passes, and all waiting calls fail with the given reason. Only a participant
-    may do this.
+    """Breaks the current generation: nobody passes, and all participants get the given reason. Only a session that waits,
+    is inside, or passed the last generation may do this.
 
     The call also closes a barrier that stays open, and any session may do that. Sessions that enter later wait again.
     Safe to retry with a `request_id`.
@@ -152,8 +160,8 @@ class BarrierServiceAsyncStub(BarrierServiceStub):
 
 class BarrierServiceServicer(metaclass=_abc_1.ABCMeta):
     """Barriers, which a set of participants passes together or not at all. A barrier can be used again and again: each use
-    is a generation, with a rising number. A double barrier also makes its participants wait for each other when they
-    leave.
+    is a generation. All participants of a generation get the same result. A double barrier also makes its participants
+    wait for each other when they leave.
     """
 
     @_abc_1.abstractmethod
@@ -167,10 +175,14 @@ class BarrierServiceServicer(metaclass=_abc_1.ABCMeta):
 
         A session then keeps its place. Repeat the call with the same `request_id` to continue to wait; if all participants
         have arrived in the meantime, it returns the same response. Without a session, the agent opens one for the call: if
-        the call ends before all participants have arrived, the place is lost.
+        the call ends before all participants have arrived, the place is lost. If the agent ends, repeat the call at another
+        one with the same `request_id` or `participant`, and it takes the place over.
 
-        Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, or a participant left),
-        BARRIER_MISMATCH, LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
+        A participant that missed the end of a generation gets BARRIER_BROKEN from its next call, once.
+
+        Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, a participant left, or the others
+        went on), BARRIER_MISMATCH, BARRIER_NOT_THERE (another session took the place), CLUSTER_STATE (a member is too old
+        for results), LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
         """
 
     @_abc_1.abstractmethod
@@ -191,10 +203,10 @@ class BarrierServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _barrier_pb2.LeaveBarrierRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_barrier_pb2.LeaveBarrierResponse, _abc.Awaitable[_barrier_pb2.LeaveBarrierResponse]]:
-        """Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier or their sessions have
-        ended, or until the call is cancelled or reaches its deadline. Repeat the call with the same `request_id` to
-        continue to wait. If the session is still waiting to enter the barrier, it gives up its place, and the call returns
-        at once.
+        """Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier, or until the call is
+        cancelled or reaches its deadline. Repeat the call with the same `request_id` to continue to wait. The call fails if
+        a participant aborts. If a session ends inside, the departure policy decides. If the session is still waiting to
+        enter the barrier, it gives up its place, and the call returns at once.
 
         Errors: BAD_REQUEST, SESSION_REQUIRED and the other SESSION reasons, BARRIER_BROKEN, BARRIER_NOT_THERE, NOT_SERVED,
         OUTCOME_UNKNOWN, STOPPING.
@@ -240,8 +252,8 @@ class BarrierServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _barrier_pb2.AbortBarrierRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_barrier_pb2.AbortBarrierResponse, _abc.Awaitable[_barrier_pb2.AbortBarrierResponse]]:
-        """Breaks the current generation: nobody passes, and all waiting calls fail with the given reason. Only a participant
-        may do this.
+        """Breaks the current generation: nobody passes, and all participants get the given reason. Only a session that waits,
+        is inside, or passed the last generation may do this.
 
         The call also closes a barrier that stays open, and any session may do that. Sessions that enter later wait again.
         Safe to retry with a `request_id`.

@@ -283,8 +283,9 @@ class View(_message.Message):
     COMMIT_TIME_FIELD_NUMBER: _builtins.int
     MISSED_FIELD_NUMBER: _builtins.int
     missed: _builtins.bool
-    """True if the answering node has not installed this view since it started, and only learned of it later. The node was
-    not a member, or moved on to another view before it received the commit.
+    """True if the answering node has not installed this view since it started, and only learned of it later: the node was
+    not a member, or moved on to another view before it received the commit. In a resumed stream, also true for a view
+    from which the reader was cut off. Such a view is history, and no change of the reader's members.
     """
     @_builtins.property
     def id(self) -> Global___ViewId:
@@ -332,10 +333,32 @@ class Member(_message.Message):
 
     DESCRIPTOR: _descriptor.Descriptor
 
+    @_typing.final
+    class LabelsEntry(_message.Message):
+        DESCRIPTOR: _descriptor.Descriptor
+
+        KEY_FIELD_NUMBER: _builtins.int
+        VALUE_FIELD_NUMBER: _builtins.int
+        key: _builtins.str
+        value: _builtins.str
+        def __init__(
+            self,
+            *,
+            key: _builtins.str = ...,
+            value: _builtins.str = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["key", b"key", "value", b"value"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        def WhichOneof(self, oneof_group: _Never) -> None: ...
+
     NODE_NAME_FIELD_NUMBER: _builtins.int
     NODE_ID_FIELD_NUMBER: _builtins.int
     BOOT_ID_FIELD_NUMBER: _builtins.int
     SINCE_INCARNATION_FIELD_NUMBER: _builtins.int
+    LABELS_FIELD_NUMBER: _builtins.int
+    API_ADDRESS_FIELD_NUMBER: _builtins.int
     node_name: _builtins.str
     """Stable, unique name of the node: 1 to 63 characters of a-z, 0-9, '-' and '.'."""
     node_id: _builtins.str
@@ -344,6 +367,12 @@ class Member(_message.Message):
     """Identity of this run of the agent (a UUID). It changes at every start."""
     since_incarnation: _builtins.int
     """Incarnation of the view in which this run of the agent joined the cluster. Members with a lower value rank first."""
+    api_address: _builtins.str
+    """Address of the node's API, as "host:port"; empty if the other members cannot reach it."""
+    @_builtins.property
+    def labels(self) -> _containers.ScalarMap[_builtins.str, _builtins.str]:
+        """Labels from the configuration of the node."""
+
     def __init__(
         self,
         *,
@@ -351,10 +380,12 @@ class Member(_message.Message):
         node_id: _builtins.str = ...,
         boot_id: _builtins.str = ...,
         since_incarnation: _builtins.int = ...,
+        labels: _abc.Mapping[_builtins.str, _builtins.str] | None = ...,
+        api_address: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["boot_id", b"boot_id", "node_id", b"node_id", "node_name", b"node_name", "since_incarnation", b"since_incarnation"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["api_address", b"api_address", "boot_id", b"boot_id", "labels", b"labels", "node_id", b"node_id", "node_name", b"node_name", "since_incarnation", b"since_incarnation"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -377,7 +408,9 @@ class Transition(_message.Message):
     """Number of attempts that the controller needed; 1 if the first one succeeded."""
     @_builtins.property
     def causes(self) -> _containers.RepeatedCompositeFieldContainer[Global___Cause]:
-        """Causes of the transition: one entry for each node that joined or left."""
+        """One entry for each node that joined, restarted or left. In the view event of a stream, these are the differences
+        from the members that the reader had before. Elsewhere they are the differences from the controller's previous view.
+        """
 
     @_builtins.property
     def settle_duration(self) -> _duration_pb2.Duration:
@@ -478,6 +511,26 @@ class Node(_message.Message):
 
     DESCRIPTOR: _descriptor.Descriptor
 
+    @_typing.final
+    class LabelsEntry(_message.Message):
+        DESCRIPTOR: _descriptor.Descriptor
+
+        KEY_FIELD_NUMBER: _builtins.int
+        VALUE_FIELD_NUMBER: _builtins.int
+        key: _builtins.str
+        value: _builtins.str
+        def __init__(
+            self,
+            *,
+            key: _builtins.str = ...,
+            value: _builtins.str = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["key", b"key", "value", b"value"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        def WhichOneof(self, oneof_group: _Never) -> None: ...
+
     NODE_NAME_FIELD_NUMBER: _builtins.int
     NODE_ID_FIELD_NUMBER: _builtins.int
     BOOT_ID_FIELD_NUMBER: _builtins.int
@@ -488,6 +541,8 @@ class Node(_message.Message):
     SINCE_INCARNATION_FIELD_NUMBER: _builtins.int
     VIEW_ID_FIELD_NUMBER: _builtins.int
     SELF_DISTRUST_FIELD_NUMBER: _builtins.int
+    LABELS_FIELD_NUMBER: _builtins.int
+    API_ADDRESS_FIELD_NUMBER: _builtins.int
     node_name: _builtins.str
     """Name of the node."""
     node_id: _builtins.str
@@ -502,6 +557,8 @@ class Node(_message.Message):
     """Incarnation of the view in which this run of the agent joined the cluster; 0 if it is in no view."""
     self_distrust: _builtins.bool
     """True while the node's own timers run late, so that it allows its peers more time before it reports them as lost."""
+    api_address: _builtins.str
+    """Address of the node's API, as "host:port"; empty if it is unknown, or the other members cannot reach it."""
     @_builtins.property
     def addresses(self) -> _containers.RepeatedCompositeFieldContainer[Global___NetworkAddress]:
         """Addresses that the node advertises to its peers, one for each network."""
@@ -516,6 +573,10 @@ class Node(_message.Message):
     def view_id(self) -> Global___ViewId:
         """Last view that the node reported as installed; unset if it has had none."""
 
+    @_builtins.property
+    def labels(self) -> _containers.ScalarMap[_builtins.str, _builtins.str]:
+        """Labels from the configuration of the node; empty if the answering node has never heard from it."""
+
     def __init__(
         self,
         *,
@@ -529,10 +590,12 @@ class Node(_message.Message):
         since_incarnation: _builtins.int = ...,
         view_id: Global___ViewId | None = ...,
         self_distrust: _builtins.bool = ...,
+        labels: _abc.Mapping[_builtins.str, _builtins.str] | None = ...,
+        api_address: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["link", b"link", "view_id", b"view_id"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["addresses", b"addresses", "boot_id", b"boot_id", "is_self", b"is_self", "link", b"link", "node_id", b"node_id", "node_name", b"node_name", "self_distrust", b"self_distrust", "since_incarnation", b"since_incarnation", "state", b"state", "view_id", b"view_id"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["addresses", b"addresses", "api_address", b"api_address", "boot_id", b"boot_id", "is_self", b"is_self", "labels", b"labels", "link", b"link", "node_id", b"node_id", "node_name", b"node_name", "self_distrust", b"self_distrust", "since_incarnation", b"since_incarnation", "state", b"state", "view_id", b"view_id"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

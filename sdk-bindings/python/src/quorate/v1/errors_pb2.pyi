@@ -121,13 +121,14 @@ class _ErrorReasonEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_ErrorReas
     """
     ERROR_REASON_BARRIER_MISMATCH: _ErrorReason.ValueType  # 27
     """FAILED_PRECONDITION: the barrier exists with different settings, or waits for a group to which the session does not
-    belong. Nothing was changed.
+    belong; or the session waits there with another name or value, or is still inside. Nothing was changed.
     """
     ERROR_REASON_BARRIER_NOT_THERE: _ErrorReason.ValueType  # 28
-    """NOT_FOUND: the barrier is empty, or this session has not joined it."""
+    """NOT_FOUND: the barrier is empty, this session has not entered it, or another session has taken over its participant."""
     ERROR_REASON_BARRIER_BROKEN: _ErrorReason.ValueType  # 29
-    """ABORTED: this generation of the barrier was broken, and nobody passed. The metadata "generation" has its number,
-    and "why" the reason: "aborted", "overdue", "departed" or "forgotten".
+    """ABORTED: this generation of the barrier was broken, or went on without the caller. The metadata "generation" has
+    its number, and "why" the reason: "aborted", "overdue", "departed", "late" or "forgotten". "participant" names who
+    aborted or ended, and "missing" is a JSON array of the first 8 that were missing.
     """
     ERROR_REASON_REQUEST_ID_USED: _ErrorReason.ValueType  # 30
     """INVALID_ARGUMENT: the `request_id` was already used for a different request. Nothing was changed. Use a new one for
@@ -286,13 +287,14 @@ Nothing was changed.
 """
 ERROR_REASON_BARRIER_MISMATCH: ErrorReason.ValueType  # 27
 """FAILED_PRECONDITION: the barrier exists with different settings, or waits for a group to which the session does not
-belong. Nothing was changed.
+belong; or the session waits there with another name or value, or is still inside. Nothing was changed.
 """
 ERROR_REASON_BARRIER_NOT_THERE: ErrorReason.ValueType  # 28
-"""NOT_FOUND: the barrier is empty, or this session has not joined it."""
+"""NOT_FOUND: the barrier is empty, this session has not entered it, or another session has taken over its participant."""
 ERROR_REASON_BARRIER_BROKEN: ErrorReason.ValueType  # 29
-"""ABORTED: this generation of the barrier was broken, and nobody passed. The metadata "generation" has its number,
-and "why" the reason: "aborted", "overdue", "departed" or "forgotten".
+"""ABORTED: this generation of the barrier was broken, or went on without the caller. The metadata "generation" has
+its number, and "why" the reason: "aborted", "overdue", "departed", "late" or "forgotten". "participant" names who
+aborted or ended, and "missing" is a JSON array of the first 8 that were missing.
 """
 ERROR_REASON_REQUEST_ID_USED: ErrorReason.ValueType  # 30
 """INVALID_ARGUMENT: the `request_id` was already used for a different request. Nothing was changed. Use a new one for

@@ -524,6 +524,7 @@ class WatchEventsRequest(_message.Message):
     CURSOR_FIELD_NUMBER: _builtins.int
     KINDS_FIELD_NUMBER: _builtins.int
     PATH_PREFIX_FIELD_NUMBER: _builtins.int
+    WITH_MISSED_VIEWS_FIELD_NUMBER: _builtins.int
     REQUIRE_QUORUM_FIELD_NUMBER: _builtins.int
     cursor: _builtins.str
     """Resumes the stream after this cursor, which may come from any agent of the cluster. Empty starts with the current
@@ -531,6 +532,10 @@ class WatchEventsRequest(_message.Message):
     """
     path_prefix: _builtins.str
     """Sends only names and barriers whose paths begin with this prefix: at most 1,024 bytes. Empty means all."""
+    with_missed_views: _builtins.bool
+    """True to get the views with `missed` too, such as those of the other side of a partition. The stream then has every
+    view once, or a snapshot that tells of a gap.
+    """
     require_quorum: _builtins.bool
     """True to fail with STALE if the agent is cut off or has not joined, now or later. Otherwise the stream goes on, and
     `header.stale` says so in each message. A stream of only views, transitions and quorum always goes on, since it
@@ -551,11 +556,12 @@ class WatchEventsRequest(_message.Message):
         cursor: _builtins.str = ...,
         kinds: _abc.Iterable[Global___EventKind.ValueType] | None = ...,
         path_prefix: _builtins.str = ...,
+        with_missed_views: _builtins.bool = ...,
         require_quorum: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["cursor", b"cursor", "kinds", b"kinds", "path_prefix", b"path_prefix", "require_quorum", b"require_quorum"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["cursor", b"cursor", "kinds", b"kinds", "path_prefix", b"path_prefix", "require_quorum", b"require_quorum", "with_missed_views", b"with_missed_views"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -67,7 +67,7 @@ class EventServiceServicer:
     def WatchEvents(self, request, context):
         """Streams a snapshot first, then every event as it happens. Sends bookmarks while nothing happens.
 
-        Views: the stream contains every view exactly once, even if it is resumed with a cursor at another agent.
+        Views: as in MembershipService.WatchMembership, their causes add up to the members of the agent's view.
         TransitionStarted, ViewStable and Quorum describe only the answering node. A resumed stream repeats only those that
         still apply.
 

@@ -41,7 +41,7 @@ class EventServiceStub:
     WatchEvents: _grpc.UnaryStreamMultiCallable[_event_pb2.WatchEventsRequest, _event_pb2.WatchEventsResponse]
     """Streams a snapshot first, then every event as it happens. Sends bookmarks while nothing happens.
 
-    Views: the stream contains every view exactly once, even if it is resumed with a cursor at another agent.
+    Views: as in MembershipService.WatchMembership, their causes add up to the members of the agent's view.
     TransitionStarted, ViewStable and Quorum describe only the answering node. A resumed stream repeats only those that
     still apply.
 
@@ -92,7 +92,7 @@ class EventServiceAsyncStub(EventServiceStub):
     WatchEvents: _aio.UnaryStreamMultiCallable[_event_pb2.WatchEventsRequest, _event_pb2.WatchEventsResponse]  # type: ignore[assignment]
     """Streams a snapshot first, then every event as it happens. Sends bookmarks while nothing happens.
 
-    Views: the stream contains every view exactly once, even if it is resumed with a cursor at another agent.
+    Views: as in MembershipService.WatchMembership, their causes add up to the members of the agent's view.
     TransitionStarted, ViewStable and Quorum describe only the answering node. A resumed stream repeats only those that
     still apply.
 
@@ -146,7 +146,7 @@ class EventServiceServicer(metaclass=_abc_1.ABCMeta):
     ) -> _typing.Union[_abc.Iterator[_event_pb2.WatchEventsResponse], _abc.AsyncIterator[_event_pb2.WatchEventsResponse]]:
         """Streams a snapshot first, then every event as it happens. Sends bookmarks while nothing happens.
 
-        Views: the stream contains every view exactly once, even if it is resumed with a cursor at another agent.
+        Views: as in MembershipService.WatchMembership, their causes add up to the members of the agent's view.
         TransitionStarted, ViewStable and Quorum describe only the answering node. A resumed stream repeats only those that
         still apply.
 

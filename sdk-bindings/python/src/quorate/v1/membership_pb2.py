@@ -27,7 +27,7 @@ from quorate.v1 import common_pb2 as quorate_dot_v1_dot_common__pb2
 from quorate.v1 import rights_pb2 as quorate_dot_v1_dot_rights__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1bquorate/v1/membership.proto\x12\nquorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x17quorate/v1/rights.proto\"\x10\n\x0eGetViewRequest\"\x98\x01\n\x0fGetViewResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12$\n\x04view\x18\x02 \x01(\x0b\x32\x10.quorate.v1.ViewR\x04view\x12+\n\x05state\x18\x03 \x01(\x0e\x32\x15.quorate.v1.ViewStateR\x05state\"N\n\x10ListNodesRequest\x12\x1b\n\tpage_size\x18\x01 \x01(\rR\x08pageSize\x12\x1d\n\npage_token\x18\x02 \x01(\tR\tpageToken\"\x97\x01\n\x11ListNodesResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12&\n\x05nodes\x18\x02 \x03(\x0b\x32\x10.quorate.v1.NodeR\x05nodes\x12&\n\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"-\n\x0eGetNodeRequest\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\"k\n\x0fGetNodeResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12$\n\x04node\x18\x02 \x01(\x0b\x32\x10.quorate.v1.NodeR\x04node\"v\n\x16WatchMembershipRequest\x12\x16\n\x06\x63ursor\x18\x01 \x01(\tR\x06\x63ursor\x12\x44\n\x10\x66igures_interval\x18\x02 \x01(\x0b\x32\x19.google.protobuf.DurationR\x0f\x66iguresInterval\"\x81\x04\n\x17WatchMembershipResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x16\n\x06\x63ursor\x18\x02 \x01(\tR\x06\x63ursor\x12<\n\x08snapshot\x18\x03 \x01(\x0b\x32\x1e.quorate.v1.MembershipSnapshotH\x00R\x08snapshot\x12&\n\x04view\x18\x04 \x01(\x0b\x32\x10.quorate.v1.ViewH\x00R\x04view\x12N\n\x12transition_started\x18\x05 \x01(\x0b\x32\x1d.quorate.v1.TransitionStartedH\x00R\x11transitionStarted\x12\x39\n\x0bview_stable\x18\x06 \x01(\x0b\x32\x16.quorate.v1.ViewStableH\x00R\nviewStable\x12&\n\x04node\x18\x07 \x01(\x0b\x32\x10.quorate.v1.NodeH\x00R\x04node\x12\x42\n\x0enode_forgotten\x18\x08 \x01(\x0b\x32\x19.quorate.v1.NodeForgottenH\x00R\rnodeForgotten\x12\x32\n\x08\x62ookmark\x18\t \x01(\x0b\x32\x14.quorate.v1.BookmarkH\x00R\x08\x62ookmarkB\t\n\x07message\"\xc3\x01\n\x12MembershipSnapshot\x12\x32\n\x06reason\x18\x01 \x01(\x0e\x32\x1a.quorate.v1.SnapshotReasonR\x06reason\x12$\n\x04view\x18\x02 \x01(\x0b\x32\x10.quorate.v1.ViewR\x04view\x12+\n\x05state\x18\x03 \x01(\x0e\x32\x15.quorate.v1.ViewStateR\x05state\x12&\n\x05nodes\x18\x04 \x03(\x0b\x32\x10.quorate.v1.NodeR\x05nodes\"\x83\x01\n\x11TransitionStarted\x12\x34\n\x0cleft_view_id\x18\x01 \x01(\x0b\x32\x12.quorate.v1.ViewIdR\nleftViewId\x12\x1e\n\ncontroller\x18\x02 \x01(\tR\ncontroller\x12\x18\n\x07summary\x18\x03 \x01(\tR\x07summary\"\x7f\n\nViewStable\x12+\n\x07view_id\x18\x01 \x01(\x0b\x32\x12.quorate.v1.ViewIdR\x06viewId\x12\x44\n\x10install_duration\x18\x02 \x01(\x0b\x32\x19.google.protobuf.DurationR\x0finstallDuration\",\n\rNodeForgotten\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\"\n\n\x08\x42ookmark\"L\n\x0cLeaveRequest\x12\x1d\n\nend_quorum\x18\x01 \x01(\x08R\tendQuorum\x12\x1d\n\nboot_count\x18\x02 \x01(\x04R\tbootCount\"\x84\x01\n\rLeaveResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1c\n\tconfirmed\x18\x02 \x01(\x08R\tconfirmed\x12!\n\x0c\x66\x61iled_stops\x18\x03 \x01(\rR\x0b\x66\x61iledStops\"f\n\x10\x45victNodeRequest\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1d\n\nend_quorum\x18\x03 \x01(\x08R\tendQuorum\"G\n\x11\x45victNodeResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\"1\n\x12ReadmitNodeRequest\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\"I\n\x13ReadmitNodeResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header*\xce\x01\n\x0eSnapshotReason\x12\x1f\n\x1bSNAPSHOT_REASON_UNSPECIFIED\x10\x00\x12\x19\n\x15SNAPSHOT_REASON_START\x10\x01\x12\x1b\n\x17SNAPSHOT_REASON_RESUMED\x10\x02\x12\x1a\n\x16SNAPSHOT_REASON_LAGGED\x10\x03\x12#\n\x1fSNAPSHOT_REASON_HISTORY_DROPPED\x10\x04\x12\"\n\x1eSNAPSHOT_REASON_ACCESS_CHANGED\x10\x05\x32\xc5\x04\n\x11MembershipService\x12H\n\x07GetView\x12\x1a.quorate.v1.GetViewRequest\x1a\x1b.quorate.v1.GetViewResponse\"\x04\xe8\xe0\x18\t\x12N\n\tListNodes\x12\x1c.quorate.v1.ListNodesRequest\x1a\x1d.quorate.v1.ListNodesResponse\"\x04\xe8\xe0\x18\t\x12H\n\x07GetNode\x12\x1a.quorate.v1.GetNodeRequest\x1a\x1b.quorate.v1.GetNodeResponse\"\x04\xe8\xe0\x18\t\x12\x62\n\x0fWatchMembership\x12\".quorate.v1.WatchMembershipRequest\x1a#.quorate.v1.WatchMembershipResponse\"\x04\xe8\xe0\x18\t0\x01\x12\x42\n\x05Leave\x12\x18.quorate.v1.LeaveRequest\x1a\x19.quorate.v1.LeaveResponse\"\x04\xe8\xe0\x18\x05\x12N\n\tEvictNode\x12\x1c.quorate.v1.EvictNodeRequest\x1a\x1d.quorate.v1.EvictNodeResponse\"\x04\xe8\xe0\x18\x05\x12T\n\x0bReadmitNode\x12\x1e.quorate.v1.ReadmitNodeRequest\x1a\x1f.quorate.v1.ReadmitNodeResponse\"\x04\xe8\xe0\x18\x05\x42\x82\x01\n\rio.quorate.v1B\x0fMembershipProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xea\x02\x0bQuorate::V1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1bquorate/v1/membership.proto\x12\nquorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x17quorate/v1/rights.proto\"\x10\n\x0eGetViewRequest\"\x98\x01\n\x0fGetViewResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12$\n\x04view\x18\x02 \x01(\x0b\x32\x10.quorate.v1.ViewR\x04view\x12+\n\x05state\x18\x03 \x01(\x0e\x32\x15.quorate.v1.ViewStateR\x05state\"N\n\x10ListNodesRequest\x12\x1b\n\tpage_size\x18\x01 \x01(\rR\x08pageSize\x12\x1d\n\npage_token\x18\x02 \x01(\tR\tpageToken\"\x97\x01\n\x11ListNodesResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12&\n\x05nodes\x18\x02 \x03(\x0b\x32\x10.quorate.v1.NodeR\x05nodes\x12&\n\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"-\n\x0eGetNodeRequest\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\"k\n\x0fGetNodeResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12$\n\x04node\x18\x02 \x01(\x0b\x32\x10.quorate.v1.NodeR\x04node\"\xa2\x01\n\x16WatchMembershipRequest\x12\x16\n\x06\x63ursor\x18\x01 \x01(\tR\x06\x63ursor\x12\x44\n\x10\x66igures_interval\x18\x02 \x01(\x0b\x32\x19.google.protobuf.DurationR\x0f\x66iguresInterval\x12*\n\x11with_missed_views\x18\x03 \x01(\x08R\x0fwithMissedViews\"\x81\x04\n\x17WatchMembershipResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x16\n\x06\x63ursor\x18\x02 \x01(\tR\x06\x63ursor\x12<\n\x08snapshot\x18\x03 \x01(\x0b\x32\x1e.quorate.v1.MembershipSnapshotH\x00R\x08snapshot\x12&\n\x04view\x18\x04 \x01(\x0b\x32\x10.quorate.v1.ViewH\x00R\x04view\x12N\n\x12transition_started\x18\x05 \x01(\x0b\x32\x1d.quorate.v1.TransitionStartedH\x00R\x11transitionStarted\x12\x39\n\x0bview_stable\x18\x06 \x01(\x0b\x32\x16.quorate.v1.ViewStableH\x00R\nviewStable\x12&\n\x04node\x18\x07 \x01(\x0b\x32\x10.quorate.v1.NodeH\x00R\x04node\x12\x42\n\x0enode_forgotten\x18\x08 \x01(\x0b\x32\x19.quorate.v1.NodeForgottenH\x00R\rnodeForgotten\x12\x32\n\x08\x62ookmark\x18\t \x01(\x0b\x32\x14.quorate.v1.BookmarkH\x00R\x08\x62ookmarkB\t\n\x07message\"\xc3\x01\n\x12MembershipSnapshot\x12\x32\n\x06reason\x18\x01 \x01(\x0e\x32\x1a.quorate.v1.SnapshotReasonR\x06reason\x12$\n\x04view\x18\x02 \x01(\x0b\x32\x10.quorate.v1.ViewR\x04view\x12+\n\x05state\x18\x03 \x01(\x0e\x32\x15.quorate.v1.ViewStateR\x05state\x12&\n\x05nodes\x18\x04 \x03(\x0b\x32\x10.quorate.v1.NodeR\x05nodes\"\x83\x01\n\x11TransitionStarted\x12\x34\n\x0cleft_view_id\x18\x01 \x01(\x0b\x32\x12.quorate.v1.ViewIdR\nleftViewId\x12\x1e\n\ncontroller\x18\x02 \x01(\tR\ncontroller\x12\x18\n\x07summary\x18\x03 \x01(\tR\x07summary\"\x7f\n\nViewStable\x12+\n\x07view_id\x18\x01 \x01(\x0b\x32\x12.quorate.v1.ViewIdR\x06viewId\x12\x44\n\x10install_duration\x18\x02 \x01(\x0b\x32\x19.google.protobuf.DurationR\x0finstallDuration\",\n\rNodeForgotten\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\"\n\n\x08\x42ookmark\"L\n\x0cLeaveRequest\x12\x1d\n\nend_quorum\x18\x01 \x01(\x08R\tendQuorum\x12\x1d\n\nboot_count\x18\x02 \x01(\x04R\tbootCount\"\x84\x01\n\rLeaveResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1c\n\tconfirmed\x18\x02 \x01(\x08R\tconfirmed\x12!\n\x0c\x66\x61iled_stops\x18\x03 \x01(\rR\x0b\x66\x61iledStops\"f\n\x10\x45victNodeRequest\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1d\n\nend_quorum\x18\x03 \x01(\x08R\tendQuorum\"G\n\x11\x45victNodeResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\"1\n\x12ReadmitNodeRequest\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\"I\n\x13ReadmitNodeResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header*\xce\x01\n\x0eSnapshotReason\x12\x1f\n\x1bSNAPSHOT_REASON_UNSPECIFIED\x10\x00\x12\x19\n\x15SNAPSHOT_REASON_START\x10\x01\x12\x1b\n\x17SNAPSHOT_REASON_RESUMED\x10\x02\x12\x1a\n\x16SNAPSHOT_REASON_LAGGED\x10\x03\x12#\n\x1fSNAPSHOT_REASON_HISTORY_DROPPED\x10\x04\x12\"\n\x1eSNAPSHOT_REASON_ACCESS_CHANGED\x10\x05\x32\xc5\x04\n\x11MembershipService\x12H\n\x07GetView\x12\x1a.quorate.v1.GetViewRequest\x1a\x1b.quorate.v1.GetViewResponse\"\x04\xe8\xe0\x18\t\x12N\n\tListNodes\x12\x1c.quorate.v1.ListNodesRequest\x1a\x1d.quorate.v1.ListNodesResponse\"\x04\xe8\xe0\x18\t\x12H\n\x07GetNode\x12\x1a.quorate.v1.GetNodeRequest\x1a\x1b.quorate.v1.GetNodeResponse\"\x04\xe8\xe0\x18\t\x12\x62\n\x0fWatchMembership\x12\".quorate.v1.WatchMembershipRequest\x1a#.quorate.v1.WatchMembershipResponse\"\x04\xe8\xe0\x18\t0\x01\x12\x42\n\x05Leave\x12\x18.quorate.v1.LeaveRequest\x1a\x19.quorate.v1.LeaveResponse\"\x04\xe8\xe0\x18\x05\x12N\n\tEvictNode\x12\x1c.quorate.v1.EvictNodeRequest\x1a\x1d.quorate.v1.EvictNodeResponse\"\x04\xe8\xe0\x18\x05\x12T\n\x0bReadmitNode\x12\x1e.quorate.v1.ReadmitNodeRequest\x1a\x1f.quorate.v1.ReadmitNodeResponse\"\x04\xe8\xe0\x18\x05\x42\x82\x01\n\rio.quorate.v1B\x0fMembershipProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xea\x02\x0bQuorate::V1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -49,8 +49,8 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_MEMBERSHIPSERVICE'].methods_by_name['EvictNode']._serialized_options = b'\350\340\030\005'
   _globals['_MEMBERSHIPSERVICE'].methods_by_name['ReadmitNode']._loaded_options = None
   _globals['_MEMBERSHIPSERVICE'].methods_by_name['ReadmitNode']._serialized_options = b'\350\340\030\005'
-  _globals['_SNAPSHOTREASON']._serialized_start=2360
-  _globals['_SNAPSHOTREASON']._serialized_end=2566
+  _globals['_SNAPSHOTREASON']._serialized_start=2405
+  _globals['_SNAPSHOTREASON']._serialized_end=2611
   _globals['_GETVIEWREQUEST']._serialized_start=125
   _globals['_GETVIEWREQUEST']._serialized_end=141
   _globals['_GETVIEWRESPONSE']._serialized_start=144
@@ -63,32 +63,32 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_GETNODEREQUEST']._serialized_end=577
   _globals['_GETNODERESPONSE']._serialized_start=579
   _globals['_GETNODERESPONSE']._serialized_end=686
-  _globals['_WATCHMEMBERSHIPREQUEST']._serialized_start=688
-  _globals['_WATCHMEMBERSHIPREQUEST']._serialized_end=806
-  _globals['_WATCHMEMBERSHIPRESPONSE']._serialized_start=809
-  _globals['_WATCHMEMBERSHIPRESPONSE']._serialized_end=1322
-  _globals['_MEMBERSHIPSNAPSHOT']._serialized_start=1325
-  _globals['_MEMBERSHIPSNAPSHOT']._serialized_end=1520
-  _globals['_TRANSITIONSTARTED']._serialized_start=1523
-  _globals['_TRANSITIONSTARTED']._serialized_end=1654
-  _globals['_VIEWSTABLE']._serialized_start=1656
-  _globals['_VIEWSTABLE']._serialized_end=1783
-  _globals['_NODEFORGOTTEN']._serialized_start=1785
-  _globals['_NODEFORGOTTEN']._serialized_end=1829
-  _globals['_BOOKMARK']._serialized_start=1831
-  _globals['_BOOKMARK']._serialized_end=1841
-  _globals['_LEAVEREQUEST']._serialized_start=1843
-  _globals['_LEAVEREQUEST']._serialized_end=1919
-  _globals['_LEAVERESPONSE']._serialized_start=1922
-  _globals['_LEAVERESPONSE']._serialized_end=2054
-  _globals['_EVICTNODEREQUEST']._serialized_start=2056
-  _globals['_EVICTNODEREQUEST']._serialized_end=2158
-  _globals['_EVICTNODERESPONSE']._serialized_start=2160
-  _globals['_EVICTNODERESPONSE']._serialized_end=2231
-  _globals['_READMITNODEREQUEST']._serialized_start=2233
-  _globals['_READMITNODEREQUEST']._serialized_end=2282
-  _globals['_READMITNODERESPONSE']._serialized_start=2284
-  _globals['_READMITNODERESPONSE']._serialized_end=2357
-  _globals['_MEMBERSHIPSERVICE']._serialized_start=2569
-  _globals['_MEMBERSHIPSERVICE']._serialized_end=3150
+  _globals['_WATCHMEMBERSHIPREQUEST']._serialized_start=689
+  _globals['_WATCHMEMBERSHIPREQUEST']._serialized_end=851
+  _globals['_WATCHMEMBERSHIPRESPONSE']._serialized_start=854
+  _globals['_WATCHMEMBERSHIPRESPONSE']._serialized_end=1367
+  _globals['_MEMBERSHIPSNAPSHOT']._serialized_start=1370
+  _globals['_MEMBERSHIPSNAPSHOT']._serialized_end=1565
+  _globals['_TRANSITIONSTARTED']._serialized_start=1568
+  _globals['_TRANSITIONSTARTED']._serialized_end=1699
+  _globals['_VIEWSTABLE']._serialized_start=1701
+  _globals['_VIEWSTABLE']._serialized_end=1828
+  _globals['_NODEFORGOTTEN']._serialized_start=1830
+  _globals['_NODEFORGOTTEN']._serialized_end=1874
+  _globals['_BOOKMARK']._serialized_start=1876
+  _globals['_BOOKMARK']._serialized_end=1886
+  _globals['_LEAVEREQUEST']._serialized_start=1888
+  _globals['_LEAVEREQUEST']._serialized_end=1964
+  _globals['_LEAVERESPONSE']._serialized_start=1967
+  _globals['_LEAVERESPONSE']._serialized_end=2099
+  _globals['_EVICTNODEREQUEST']._serialized_start=2101
+  _globals['_EVICTNODEREQUEST']._serialized_end=2203
+  _globals['_EVICTNODERESPONSE']._serialized_start=2205
+  _globals['_EVICTNODERESPONSE']._serialized_end=2276
+  _globals['_READMITNODEREQUEST']._serialized_start=2278
+  _globals['_READMITNODEREQUEST']._serialized_end=2327
+  _globals['_READMITNODERESPONSE']._serialized_start=2329
+  _globals['_READMITNODERESPONSE']._serialized_end=2402
+  _globals['_MEMBERSHIPSERVICE']._serialized_start=2614
+  _globals['_MEMBERSHIPSERVICE']._serialized_end=3195
 # @@protoc_insertion_point(module_scope)

@@ -236,9 +236,14 @@ class WatchMembershipRequest(_message.Message):
 
     CURSOR_FIELD_NUMBER: _builtins.int
     FIGURES_INTERVAL_FIELD_NUMBER: _builtins.int
+    WITH_MISSED_VIEWS_FIELD_NUMBER: _builtins.int
     cursor: _builtins.str
     """Resumes the stream after this cursor, which may come from any agent of the cluster. Empty starts with the current
     state.
+    """
+    with_missed_views: _builtins.bool
+    """True to get the views with `missed` too, such as those of the other side of a partition. The stream then has every
+    view once, or a snapshot that tells of a gap.
     """
     @_builtins.property
     def figures_interval(self) -> _duration_pb2.Duration:
@@ -251,10 +256,11 @@ class WatchMembershipRequest(_message.Message):
         *,
         cursor: _builtins.str = ...,
         figures_interval: _duration_pb2.Duration | None = ...,
+        with_missed_views: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["figures_interval", b"figures_interval"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["cursor", b"cursor", "figures_interval", b"figures_interval"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["cursor", b"cursor", "figures_interval", b"figures_interval", "with_missed_views", b"with_missed_views"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -287,7 +293,7 @@ class WatchMembershipResponse(_message.Message):
 
     @_builtins.property
     def view(self) -> _common_pb2.View:
-        """The answering node installed a view, or learned of an earlier one (View.missed)."""
+        """The answering node installed a view. With `with_missed_views`, also: it learned of an earlier one."""
 
     @_builtins.property
     def transition_started(self) -> Global___TransitionStarted:

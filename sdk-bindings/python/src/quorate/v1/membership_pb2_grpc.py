@@ -109,8 +109,12 @@ class MembershipServiceServicer:
         """Streams the membership: a snapshot first, then every change of views, transitions, nodes and links. Sends bookmarks
         while nothing changes.
 
-        The stream contains every view exactly once, even if it is resumed with a cursor at another agent. Nodes and links
-        are those that the answering node sees: a resumed stream sends their current state, not the changes in between.
+        Take the members of the first snapshot, and apply the causes of each `view` message: you then always have the
+        members of the agent's view. This also holds after a partition, at another agent, and after a restart of all agents.
+        If a later snapshot has other members than you, a `view` message with the difference follows it.
+
+        Nodes and links are those that the answering node sees: a resumed stream sends their current state, not the changes
+        in between.
 
         The stream ends only when the client cancels the call, or with STOPPING when the agent stops. If a node is between
         two views and does not know the cursor, the call waits for the next view.

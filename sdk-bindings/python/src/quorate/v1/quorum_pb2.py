@@ -23,12 +23,13 @@ _sym_db = _symbol_database.Default()
 
 
 from google.protobuf import duration_pb2 as google_dot_protobuf_dot_duration__pb2
+from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
 from quorate.v1 import common_pb2 as quorate_dot_v1_dot_common__pb2
 from quorate.v1 import membership_pb2 as quorate_dot_v1_dot_membership__pb2
 from quorate.v1 import rights_pb2 as quorate_dot_v1_dot_rights__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17quorate/v1/quorum.proto\x12\nquorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x17quorate/v1/rights.proto\"\xcd\x02\n\x06Quorum\x12\x18\n\x07granted\x18\x01 \x01(\x08R\x07granted\x12\x14\n\x05\x65poch\x18\x02 \x01(\x04R\x05\x65poch\x12+\n\x07view_id\x18\x03 \x01(\x0b\x32\x12.quorate.v1.ViewIdR\x06viewId\x12@\n\x0evalid_duration\x18\x04 \x01(\x0b\x32\x19.google.protobuf.DurationR\rvalidDuration\x12\x30\n\x06reason\x18\x05 \x01(\x0e\x32\x18.quorate.v1.QuorumReasonR\x06reason\x12\x12\n\x04text\x18\x06 \x01(\tR\x04text\x12%\n\x0emissing_voters\x18\x07 \x03(\tR\rmissingVoters\x12\x16\n\x06holder\x18\x08 \x01(\tR\x06holder\x12\x1f\n\x0b\x63luster_uid\x18\t \x01(\tR\nclusterUid\"\x12\n\x10GetQuorumRequest\"s\n\x11GetQuorumResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12*\n\x06quorum\x18\x02 \x01(\x0b\x32\x12.quorate.v1.QuorumR\x06quorum\"\x14\n\x12WatchQuorumRequest\"\xb6\x01\n\x13WatchQuorumResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12,\n\x06quorum\x18\x02 \x01(\x0b\x32\x12.quorate.v1.QuorumH\x00R\x06quorum\x12\x32\n\x08\x62ookmark\x18\x03 \x01(\x0b\x32\x14.quorate.v1.BookmarkH\x00R\x08\x62ookmarkB\t\n\x07message\"\x9d\x01\n\x05Voter\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\x12\x17\n\x07node_id\x18\x02 \x01(\tR\x06nodeId\x12\x18\n\x07present\x18\x03 \x01(\x08R\x07present\x12\x16\n\x06leader\x18\x04 \x01(\x08R\x06leader\x12\x18\n\x07witness\x18\x05 \x01(\x08R\x07witness\x12\x12\n\x04zone\x18\x06 \x01(\tR\x04zone\"\x13\n\x11ListVotersRequest\"\xf4\x01\n\x12ListVotersResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12)\n\x06voters\x18\x02 \x03(\x0b\x32\x11.quorate.v1.VoterR\x06voters\x12)\n\x04mode\x18\x03 \x01(\x0e\x32\x15.quorate.v1.VoterModeR\x04mode\x12\x12\n\x04most\x18\x04 \x01(\rR\x04most\x12!\n\x0cpinned_names\x18\x05 \x03(\tR\x0bpinnedNames\x12\x1d\n\ncopy_names\x18\x06 \x03(\tR\tcopyNames\"t\n\x10SetVotersRequest\x12)\n\x04mode\x18\x01 \x01(\x0e\x32\x15.quorate.v1.VoterModeR\x04mode\x12\x12\n\x04most\x18\x02 \x01(\rR\x04most\x12!\n\x0cpinned_names\x18\x03 \x03(\tR\x0bpinnedNames\"G\n\x11SetVotersResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\"`\n\x14\x45xplainQuorumRequest\x12#\n\rfailing_nodes\x18\x01 \x03(\tR\x0c\x66\x61ilingNodes\x12#\n\rleaving_nodes\x18\x02 \x03(\tR\x0cleavingNodes\"\xde\x01\n\x15\x45xplainQuorumResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x12\n\x04kept\x18\x02 \x01(\x08R\x04kept\x12\x16\n\x06voters\x18\x03 \x03(\tR\x06voters\x12\x1f\n\x0bvoters_left\x18\x04 \x03(\tR\nvotersLeft\x12\x16\n\x06needed\x18\x05 \x01(\rR\x06needed\x12\x14\n\x05spare\x18\x06 \x01(\rR\x05spare\x12\x16\n\x06\x61\x64vice\x18\x07 \x03(\tR\x06\x61\x64vice\"\x14\n\x12\x46ormClusterRequest\"\x84\x01\n\x13\x46ormClusterResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1f\n\x0b\x63luster_uid\x18\x02 \x01(\tR\nclusterUid\x12\x18\n\x07\x65xisted\x18\x03 \x01(\x08R\x07\x65xisted\"R\n\x16\x46orceNewClusterRequest\x12\x1f\n\x0b\x63luster_uid\x18\x01 \x01(\tR\nclusterUid\x12\x17\n\x07\x64ry_run\x18\x02 \x01(\x08R\x06\x64ryRun\"\xf9\x01\n\x17\x46orceNewClusterResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1f\n\x0b\x63luster_uid\x18\x02 \x01(\tR\nclusterUid\x12\x18\n\x07members\x18\x03 \x03(\tR\x07members\x12\x1f\n\x0blost_voters\x18\x04 \x03(\tR\nlostVoters\x12\"\n\x0c\x63onsequences\x18\x05 \x03(\tR\x0c\x63onsequences\x12*\n\x06quorum\x18\x06 \x01(\x0b\x32\x12.quorate.v1.QuorumR\x06quorum*\xbb\x01\n\x0cQuorumReason\x12\x1d\n\x19QUORUM_REASON_UNSPECIFIED\x10\x00\x12\x1c\n\x18QUORUM_REASON_NOT_FORMED\x10\x01\x12\x1c\n\x18QUORUM_REASON_TRANSITION\x10\x02\x12\x1a\n\x16QUORUM_REASON_MINORITY\x10\x03\x12\x19\n\x15QUORUM_REASON_PENDING\x10\x04\x12\x19\n\x15QUORUM_REASON_LEAVING\x10\x05*S\n\tVoterMode\x12\x1a\n\x16VOTER_MODE_UNSPECIFIED\x10\x00\x12\x13\n\x0fVOTER_MODE_AUTO\x10\x01\x12\x15\n\x11VOTER_MODE_PINNED\x10\x02\x32\xee\x04\n\rQuorumService\x12N\n\tGetQuorum\x12\x1c.quorate.v1.GetQuorumRequest\x1a\x1d.quorate.v1.GetQuorumResponse\"\x04\xe8\xe0\x18\x01\x12V\n\x0bWatchQuorum\x12\x1e.quorate.v1.WatchQuorumRequest\x1a\x1f.quorate.v1.WatchQuorumResponse\"\x04\xe8\xe0\x18\x01\x30\x01\x12Q\n\nListVoters\x12\x1d.quorate.v1.ListVotersRequest\x1a\x1e.quorate.v1.ListVotersResponse\"\x04\xe8\xe0\x18\t\x12N\n\tSetVoters\x12\x1c.quorate.v1.SetVotersRequest\x1a\x1d.quorate.v1.SetVotersResponse\"\x04\xe8\xe0\x18\x05\x12Z\n\rExplainQuorum\x12 .quorate.v1.ExplainQuorumRequest\x1a!.quorate.v1.ExplainQuorumResponse\"\x04\xe8\xe0\x18\t\x12T\n\x0b\x46ormCluster\x12\x1e.quorate.v1.FormClusterRequest\x1a\x1f.quorate.v1.FormClusterResponse\"\x04\xe8\xe0\x18\x08\x12`\n\x0f\x46orceNewCluster\x12\".quorate.v1.ForceNewClusterRequest\x1a#.quorate.v1.ForceNewClusterResponse\"\x04\xe8\xe0\x18\x08\x42~\n\rio.quorate.v1B\x0bQuorumProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xea\x02\x0bQuorate::V1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17quorate/v1/quorum.proto\x12\nquorate.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17quorate/v1/common.proto\x1a\x1bquorate/v1/membership.proto\x1a\x17quorate/v1/rights.proto\"\xcd\x02\n\x06Quorum\x12\x18\n\x07granted\x18\x01 \x01(\x08R\x07granted\x12\x14\n\x05\x65poch\x18\x02 \x01(\x04R\x05\x65poch\x12+\n\x07view_id\x18\x03 \x01(\x0b\x32\x12.quorate.v1.ViewIdR\x06viewId\x12@\n\x0evalid_duration\x18\x04 \x01(\x0b\x32\x19.google.protobuf.DurationR\rvalidDuration\x12\x30\n\x06reason\x18\x05 \x01(\x0e\x32\x18.quorate.v1.QuorumReasonR\x06reason\x12\x12\n\x04text\x18\x06 \x01(\tR\x04text\x12%\n\x0emissing_voters\x18\x07 \x03(\tR\rmissingVoters\x12\x16\n\x06holder\x18\x08 \x01(\tR\x06holder\x12\x1f\n\x0b\x63luster_uid\x18\t \x01(\tR\nclusterUid\"(\n\x10GetQuorumRequest\x12\x14\n\x05probe\x18\x01 \x01(\x08R\x05probe\"s\n\x11GetQuorumResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12*\n\x06quorum\x18\x02 \x01(\x0b\x32\x12.quorate.v1.QuorumR\x06quorum\"\x14\n\x12WatchQuorumRequest\"\xbe\x02\n\x13WatchQuorumResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12,\n\x06quorum\x18\x02 \x01(\x0b\x32\x12.quorate.v1.QuorumH\x00R\x06quorum\x12\x32\n\x08\x62ookmark\x18\x03 \x01(\x0b\x32\x14.quorate.v1.BookmarkH\x00R\x08\x62ookmark\x12@\n\x0evalid_duration\x18\x04 \x01(\x0b\x32\x19.google.protobuf.DurationR\rvalidDuration\x12\x44\n\x10valid_until_time\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.TimestampR\x0evalidUntilTimeB\t\n\x07message\"\x9d\x01\n\x05Voter\x12\x1b\n\tnode_name\x18\x01 \x01(\tR\x08nodeName\x12\x17\n\x07node_id\x18\x02 \x01(\tR\x06nodeId\x12\x18\n\x07present\x18\x03 \x01(\x08R\x07present\x12\x16\n\x06leader\x18\x04 \x01(\x08R\x06leader\x12\x18\n\x07witness\x18\x05 \x01(\x08R\x07witness\x12\x12\n\x04zone\x18\x06 \x01(\tR\x04zone\"\x13\n\x11ListVotersRequest\"\xf4\x01\n\x12ListVotersResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12)\n\x06voters\x18\x02 \x03(\x0b\x32\x11.quorate.v1.VoterR\x06voters\x12)\n\x04mode\x18\x03 \x01(\x0e\x32\x15.quorate.v1.VoterModeR\x04mode\x12\x12\n\x04most\x18\x04 \x01(\rR\x04most\x12!\n\x0cpinned_names\x18\x05 \x03(\tR\x0bpinnedNames\x12\x1d\n\ncopy_names\x18\x06 \x03(\tR\tcopyNames\"t\n\x10SetVotersRequest\x12)\n\x04mode\x18\x01 \x01(\x0e\x32\x15.quorate.v1.VoterModeR\x04mode\x12\x12\n\x04most\x18\x02 \x01(\rR\x04most\x12!\n\x0cpinned_names\x18\x03 \x03(\tR\x0bpinnedNames\"G\n\x11SetVotersResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\"`\n\x14\x45xplainQuorumRequest\x12#\n\rfailing_nodes\x18\x01 \x03(\tR\x0c\x66\x61ilingNodes\x12#\n\rleaving_nodes\x18\x02 \x03(\tR\x0cleavingNodes\"\xde\x01\n\x15\x45xplainQuorumResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x12\n\x04kept\x18\x02 \x01(\x08R\x04kept\x12\x16\n\x06voters\x18\x03 \x03(\tR\x06voters\x12\x1f\n\x0bvoters_left\x18\x04 \x03(\tR\nvotersLeft\x12\x16\n\x06needed\x18\x05 \x01(\rR\x06needed\x12\x14\n\x05spare\x18\x06 \x01(\rR\x05spare\x12\x16\n\x06\x61\x64vice\x18\x07 \x03(\tR\x06\x61\x64vice\"\x14\n\x12\x46ormClusterRequest\"\x84\x01\n\x13\x46ormClusterResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1f\n\x0b\x63luster_uid\x18\x02 \x01(\tR\nclusterUid\x12\x18\n\x07\x65xisted\x18\x03 \x01(\x08R\x07\x65xisted\"R\n\x16\x46orceNewClusterRequest\x12\x1f\n\x0b\x63luster_uid\x18\x01 \x01(\tR\nclusterUid\x12\x17\n\x07\x64ry_run\x18\x02 \x01(\x08R\x06\x64ryRun\"\xf9\x01\n\x17\x46orceNewClusterResponse\x12\x32\n\x06header\x18\x01 \x01(\x0b\x32\x1a.quorate.v1.ResponseHeaderR\x06header\x12\x1f\n\x0b\x63luster_uid\x18\x02 \x01(\tR\nclusterUid\x12\x18\n\x07members\x18\x03 \x03(\tR\x07members\x12\x1f\n\x0blost_voters\x18\x04 \x03(\tR\nlostVoters\x12\"\n\x0c\x63onsequences\x18\x05 \x03(\tR\x0c\x63onsequences\x12*\n\x06quorum\x18\x06 \x01(\x0b\x32\x12.quorate.v1.QuorumR\x06quorum*\xbb\x01\n\x0cQuorumReason\x12\x1d\n\x19QUORUM_REASON_UNSPECIFIED\x10\x00\x12\x1c\n\x18QUORUM_REASON_NOT_FORMED\x10\x01\x12\x1c\n\x18QUORUM_REASON_TRANSITION\x10\x02\x12\x1a\n\x16QUORUM_REASON_MINORITY\x10\x03\x12\x19\n\x15QUORUM_REASON_PENDING\x10\x04\x12\x19\n\x15QUORUM_REASON_LEAVING\x10\x05*S\n\tVoterMode\x12\x1a\n\x16VOTER_MODE_UNSPECIFIED\x10\x00\x12\x13\n\x0fVOTER_MODE_AUTO\x10\x01\x12\x15\n\x11VOTER_MODE_PINNED\x10\x02\x32\xee\x04\n\rQuorumService\x12N\n\tGetQuorum\x12\x1c.quorate.v1.GetQuorumRequest\x1a\x1d.quorate.v1.GetQuorumResponse\"\x04\xe8\xe0\x18\x01\x12V\n\x0bWatchQuorum\x12\x1e.quorate.v1.WatchQuorumRequest\x1a\x1f.quorate.v1.WatchQuorumResponse\"\x04\xe8\xe0\x18\x01\x30\x01\x12Q\n\nListVoters\x12\x1d.quorate.v1.ListVotersRequest\x1a\x1e.quorate.v1.ListVotersResponse\"\x04\xe8\xe0\x18\t\x12N\n\tSetVoters\x12\x1c.quorate.v1.SetVotersRequest\x1a\x1d.quorate.v1.SetVotersResponse\"\x04\xe8\xe0\x18\x05\x12Z\n\rExplainQuorum\x12 .quorate.v1.ExplainQuorumRequest\x1a!.quorate.v1.ExplainQuorumResponse\"\x04\xe8\xe0\x18\t\x12T\n\x0b\x46ormCluster\x12\x1e.quorate.v1.FormClusterRequest\x1a\x1f.quorate.v1.FormClusterResponse\"\x04\xe8\xe0\x18\x08\x12`\n\x0f\x46orceNewCluster\x12\".quorate.v1.ForceNewClusterRequest\x1a#.quorate.v1.ForceNewClusterResponse\"\x04\xe8\xe0\x18\x08\x42~\n\rio.quorate.v1B\x0bQuorumProtoP\x01Z0github.com/quorate/quorate/sdk-bindings/go/v1;v1\xa2\x02\x03QRT\xaa\x02\nQuorate.V1\xca\x02\nQuorate\\V1\xea\x02\x0bQuorate::V1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -50,42 +51,42 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_QUORUMSERVICE'].methods_by_name['FormCluster']._serialized_options = b'\350\340\030\010'
   _globals['_QUORUMSERVICE'].methods_by_name['ForceNewCluster']._loaded_options = None
   _globals['_QUORUMSERVICE'].methods_by_name['ForceNewCluster']._serialized_options = b'\350\340\030\010'
-  _globals['_QUORUMREASON']._serialized_start=2266
-  _globals['_QUORUMREASON']._serialized_end=2453
-  _globals['_VOTERMODE']._serialized_start=2455
-  _globals['_VOTERMODE']._serialized_end=2538
-  _globals['_QUORUM']._serialized_start=151
-  _globals['_QUORUM']._serialized_end=484
-  _globals['_GETQUORUMREQUEST']._serialized_start=486
-  _globals['_GETQUORUMREQUEST']._serialized_end=504
-  _globals['_GETQUORUMRESPONSE']._serialized_start=506
-  _globals['_GETQUORUMRESPONSE']._serialized_end=621
-  _globals['_WATCHQUORUMREQUEST']._serialized_start=623
-  _globals['_WATCHQUORUMREQUEST']._serialized_end=643
-  _globals['_WATCHQUORUMRESPONSE']._serialized_start=646
-  _globals['_WATCHQUORUMRESPONSE']._serialized_end=828
-  _globals['_VOTER']._serialized_start=831
-  _globals['_VOTER']._serialized_end=988
-  _globals['_LISTVOTERSREQUEST']._serialized_start=990
-  _globals['_LISTVOTERSREQUEST']._serialized_end=1009
-  _globals['_LISTVOTERSRESPONSE']._serialized_start=1012
-  _globals['_LISTVOTERSRESPONSE']._serialized_end=1256
-  _globals['_SETVOTERSREQUEST']._serialized_start=1258
-  _globals['_SETVOTERSREQUEST']._serialized_end=1374
-  _globals['_SETVOTERSRESPONSE']._serialized_start=1376
-  _globals['_SETVOTERSRESPONSE']._serialized_end=1447
-  _globals['_EXPLAINQUORUMREQUEST']._serialized_start=1449
-  _globals['_EXPLAINQUORUMREQUEST']._serialized_end=1545
-  _globals['_EXPLAINQUORUMRESPONSE']._serialized_start=1548
-  _globals['_EXPLAINQUORUMRESPONSE']._serialized_end=1770
-  _globals['_FORMCLUSTERREQUEST']._serialized_start=1772
-  _globals['_FORMCLUSTERREQUEST']._serialized_end=1792
-  _globals['_FORMCLUSTERRESPONSE']._serialized_start=1795
-  _globals['_FORMCLUSTERRESPONSE']._serialized_end=1927
-  _globals['_FORCENEWCLUSTERREQUEST']._serialized_start=1929
-  _globals['_FORCENEWCLUSTERREQUEST']._serialized_end=2011
-  _globals['_FORCENEWCLUSTERRESPONSE']._serialized_start=2014
-  _globals['_FORCENEWCLUSTERRESPONSE']._serialized_end=2263
-  _globals['_QUORUMSERVICE']._serialized_start=2541
-  _globals['_QUORUMSERVICE']._serialized_end=3163
+  _globals['_QUORUMREASON']._serialized_start=2457
+  _globals['_QUORUMREASON']._serialized_end=2644
+  _globals['_VOTERMODE']._serialized_start=2646
+  _globals['_VOTERMODE']._serialized_end=2729
+  _globals['_QUORUM']._serialized_start=184
+  _globals['_QUORUM']._serialized_end=517
+  _globals['_GETQUORUMREQUEST']._serialized_start=519
+  _globals['_GETQUORUMREQUEST']._serialized_end=559
+  _globals['_GETQUORUMRESPONSE']._serialized_start=561
+  _globals['_GETQUORUMRESPONSE']._serialized_end=676
+  _globals['_WATCHQUORUMREQUEST']._serialized_start=678
+  _globals['_WATCHQUORUMREQUEST']._serialized_end=698
+  _globals['_WATCHQUORUMRESPONSE']._serialized_start=701
+  _globals['_WATCHQUORUMRESPONSE']._serialized_end=1019
+  _globals['_VOTER']._serialized_start=1022
+  _globals['_VOTER']._serialized_end=1179
+  _globals['_LISTVOTERSREQUEST']._serialized_start=1181
+  _globals['_LISTVOTERSREQUEST']._serialized_end=1200
+  _globals['_LISTVOTERSRESPONSE']._serialized_start=1203
+  _globals['_LISTVOTERSRESPONSE']._serialized_end=1447
+  _globals['_SETVOTERSREQUEST']._serialized_start=1449
+  _globals['_SETVOTERSREQUEST']._serialized_end=1565
+  _globals['_SETVOTERSRESPONSE']._serialized_start=1567
+  _globals['_SETVOTERSRESPONSE']._serialized_end=1638
+  _globals['_EXPLAINQUORUMREQUEST']._serialized_start=1640
+  _globals['_EXPLAINQUORUMREQUEST']._serialized_end=1736
+  _globals['_EXPLAINQUORUMRESPONSE']._serialized_start=1739
+  _globals['_EXPLAINQUORUMRESPONSE']._serialized_end=1961
+  _globals['_FORMCLUSTERREQUEST']._serialized_start=1963
+  _globals['_FORMCLUSTERREQUEST']._serialized_end=1983
+  _globals['_FORMCLUSTERRESPONSE']._serialized_start=1986
+  _globals['_FORMCLUSTERRESPONSE']._serialized_end=2118
+  _globals['_FORCENEWCLUSTERREQUEST']._serialized_start=2120
+  _globals['_FORCENEWCLUSTERREQUEST']._serialized_end=2202
+  _globals['_FORCENEWCLUSTERRESPONSE']._serialized_start=2205
+  _globals['_FORCENEWCLUSTERRESPONSE']._serialized_end=2454
+  _globals['_QUORUMSERVICE']._serialized_start=2732
+  _globals['_QUORUMSERVICE']._serialized_end=3354
 # @@protoc_insertion_point(module_scope)

@@ -7,6 +7,7 @@ from collections import abc as _abc
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import duration_pb2 as _duration_pb2
 from google.protobuf import message as _message
+from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from quorate.v1 import common_pb2 as _common_pb2
@@ -154,12 +155,17 @@ class GetQuorumRequest(_message.Message):
 
     DESCRIPTOR: _descriptor.Descriptor
 
+    PROBE_FIELD_NUMBER: _builtins.int
+    probe: _builtins.bool
+    """True to check only that the agent answers. The call then never blocks, and promises no `valid_duration`."""
     def __init__(
         self,
+        *,
+        probe: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["probe", b"probe"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -221,6 +227,8 @@ class WatchQuorumResponse(_message.Message):
     HEADER_FIELD_NUMBER: _builtins.int
     QUORUM_FIELD_NUMBER: _builtins.int
     BOOKMARK_FIELD_NUMBER: _builtins.int
+    VALID_DURATION_FIELD_NUMBER: _builtins.int
+    VALID_UNTIL_TIME_FIELD_NUMBER: _builtins.int
     @_builtins.property
     def header(self) -> _common_pb2.ResponseHeader:
         """Cluster state that this message reflects."""
@@ -233,16 +241,30 @@ class WatchQuorumResponse(_message.Message):
     def bookmark(self) -> _membership_pb2.Bookmark:
         """Nothing changed for a while."""
 
+    @_builtins.property
+    def valid_duration(self) -> _duration_pb2.Duration:
+        """Time for which the node is guaranteed to have quorum, counted from the moment when it sent this message; unset
+        without quorum.
+        """
+
+    @_builtins.property
+    def valid_until_time(self) -> _timestamp_pb2.Timestamp:
+        """The end of `valid_duration` by the wall clock of the node. On the same machine, take the earlier of the two: then a
+        message that you read late promises nothing.
+        """
+
     def __init__(
         self,
         *,
         header: _common_pb2.ResponseHeader | None = ...,
         quorum: Global___Quorum | None = ...,
         bookmark: _membership_pb2.Bookmark | None = ...,
+        valid_duration: _duration_pb2.Duration | None = ...,
+        valid_until_time: _timestamp_pb2.Timestamp | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["bookmark", b"bookmark", "header", b"header", "message", b"message", "quorum", b"quorum"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["bookmark", b"bookmark", "header", b"header", "message", b"message", "quorum", b"quorum", "valid_duration", b"valid_duration", "valid_until_time", b"valid_until_time"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["bookmark", b"bookmark", "header", b"header", "message", b"message", "quorum", b"quorum"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["bookmark", b"bookmark", "header", b"header", "message", b"message", "quorum", b"quorum", "valid_duration", b"valid_duration", "valid_until_time", b"valid_until_time"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType_message: _TypeAlias = _typing.Literal["quorum", "bookmark"]  # noqa: Y015
     _WhichOneofArgType_message: _TypeAlias = _typing.Literal["message", b"message"]  # noqa: Y015

@@ -100,8 +100,10 @@ class QuorumServiceServicer:
         """Streams the quorum status of the answering node: the current status first, then every change. Sends bookmarks while
         nothing changes.
 
-        A loss is sent when the node's lease has expired, which is before any other view can get quorum. The stream ends
-        only when the client cancels the call, or with STOPPING when the agent stops. Errors: LIMIT_REACHED.
+        While the node has quorum, each message promises that for `valid_duration`, and the next one comes after a third of
+        that time. Stop when the last promise is over, whether or not a message says so: no view without this node has quorum
+        before that. The stream ends only when the client cancels the call, or with STOPPING when the agent stops. Errors:
+        LIMIT_REACHED.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

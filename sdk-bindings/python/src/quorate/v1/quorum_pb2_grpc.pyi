@@ -49,8 +49,10 @@ class QuorumServiceStub:
     """Streams the quorum status of the answering node: the current status first, then every change. Sends bookmarks while
     nothing changes.
 
-    A loss is sent when the node's lease has expired, which is before any other view can get quorum. The stream ends
-    only when the client cancels the call, or with STOPPING when the agent stops. Errors: LIMIT_REACHED.
+    While the node has quorum, each message promises that for `valid_duration`, and the next one comes after a third of
+    that time. Stop when the last promise is over, whether or not a message says so: no view without this node has quorum
+    before that. The stream ends only when the client cancels the call, or with STOPPING when the agent stops. Errors:
+    LIMIT_REACHED.
     """
     ListVoters: _grpc.UnaryUnaryMultiCallable[_quorum_pb2.ListVotersRequest, _quorum_pb2.ListVotersResponse]
     """Returns the voters and how they are chosen, as far as the answering node knows.
@@ -120,8 +122,10 @@ class QuorumServiceAsyncStub(QuorumServiceStub):
     """Streams the quorum status of the answering node: the current status first, then every change. Sends bookmarks while
     nothing changes.
 
-    A loss is sent when the node's lease has expired, which is before any other view can get quorum. The stream ends
-    only when the client cancels the call, or with STOPPING when the agent stops. Errors: LIMIT_REACHED.
+    While the node has quorum, each message promises that for `valid_duration`, and the next one comes after a third of
+    that time. Stop when the last promise is over, whether or not a message says so: no view without this node has quorum
+    before that. The stream ends only when the client cancels the call, or with STOPPING when the agent stops. Errors:
+    LIMIT_REACHED.
     """
     ListVoters: _aio.UnaryUnaryMultiCallable[_quorum_pb2.ListVotersRequest, _quorum_pb2.ListVotersResponse]  # type: ignore[assignment]
     """Returns the voters and how they are chosen, as far as the answering node knows.
@@ -200,8 +204,10 @@ class QuorumServiceServicer(metaclass=_abc_1.ABCMeta):
         """Streams the quorum status of the answering node: the current status first, then every change. Sends bookmarks while
         nothing changes.
 
-        A loss is sent when the node's lease has expired, which is before any other view can get quorum. The stream ends
-        only when the client cancels the call, or with STOPPING when the agent stops. Errors: LIMIT_REACHED.
+        While the node has quorum, each message promises that for `valid_duration`, and the next one comes after a third of
+        that time. Stop when the last promise is over, whether or not a message says so: no view without this node has quorum
+        before that. The stream ends only when the client cancels the call, or with STOPPING when the agent stops. Errors:
+        LIMIT_REACHED.
         """
 
     @_abc_1.abstractmethod

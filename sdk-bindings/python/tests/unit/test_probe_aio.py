@@ -1,0 +1,139 @@
+"""The probe that watches and waiting calls share."""
+
+import itertools
+from typing import Any, NoReturn
+
+import pytest
+from grpc import ServicerContext, StatusCode
+
+from quorate import v1
+from quorate._aio import pool, probe
+from quorate._aio.routine import call_until
+from quorate._core.table import ValueTable
+from quorate.aio import Cache, Client, Watch
+
+from ..cluster.aio_tools import ahead, beside, run, until
+from .agent import Mute, Voter
+from .test_stale_aio import connect, opened, read_until
+
+
+def patient_watch(client: Client) -> Watch[v1.WatchValuesResponse]:
+    """A watch that only the probe can move."""
+    return Watch(client._pool, lambda stubs, _: stubs.values.WatchValues(v1.WatchValuesRequest()), idle_timeout=600)
+
+
+async def watches_and_waits_leave_a_frozen_agent(_: list[str]) -> None:
+    with Voter() as first, Voter() as second:
+        second.is_free = True
+        async with connect(first, second) as client, opened(client) as session, patient_watch(client) as watch:
+            await watch.__anext__()
+            waiting = beside(session.lock("a").acquire)
+            await until(lambda: first.required("AcquireLock"))
+            first.is_frozen = True
+            await read_until(watch, lambda: watch.endpoint == second.endpoint)
+            await ahead(waiting)
+            assert not watch.stale
+
+
+async def watch_and_cache_are_stale_at_a_frozen_agent(_: list[str]) -> None:
+    with Voter() as agent:
+        async with connect(agent) as client, patient_watch(client) as unread:
+            await unread.__anext__()
+            async with Cache(client._pool, patient_watch(client), ValueTable()) as cache:
+                await until(lambda: not cache.stale)
+                agent.is_frozen = True
+                await until(lambda: cache.stale and unread.stale)
+                agent.is_frozen = False
+                await until(lambda: not cache.stale)
+
+
+async def one_probe_runs_while_it_has_users(_: list[str]) -> None:
+    with Voter() as agent:
+        async with connect(agent) as client:
+            running, watches = client._pool.routines.running, [patient_watch(client) for _watch in range(3)]
+            for watch in watches:
+                await watch.__anext__()
+            await until(lambda: len(agent.requests("GetQuorum")) >= 2)
+            assert v1.GetQuorumRequest.FromString(agent.requests("GetQuorum")[0]).probe
+            for watch in watches:
+                assert len(running) == 1
+                await watch.close()
+            assert not running
+            async with patient_watch(client) as watch:
+                await watch.__anext__()
+                (worker,) = next(iter(running))._workers
+                await client.close()
+                assert worker.is_over
+
+
+async def opening_is_probed_only_in_the_first_round(_: list[str]) -> None:
+    with Voter() as first, Voter() as second:
+        first.is_frozen = second.is_frozen = True
+        async with connect(first, second, connect_timeout=60) as client, patient_watch(client) as watch:
+            reading = beside(watch.__anext__)
+            await until(lambda: len(first.required("WatchValues")) == 2)
+            assert len(second.required("WatchValues")) == 1
+            assert not client._pool.routines.running
+            first.is_frozen = False
+            await ahead(reading)
+            assert client._pool.routines.running
+
+
+@pytest.mark.parametrize(
+    "scenario",
+    [
+        watches_and_waits_leave_a_frozen_agent,
+        watch_and_cache_are_stale_at_a_frozen_agent,
+        one_probe_runs_while_it_has_users,
+        opening_is_probed_only_in_the_first_round,
+    ],
+    ids=lambda s: s.__name__,
+)
+def test_aio(scenario: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    # On an overloaded machine, each probe may time out late.
+    monkeypatch.setattr(probe, "_SLACK", 600)
+    run(scenario, [])
+
+
+@pytest.mark.parametrize(
+    ("code", "lasts", "is_silent"),
+    [
+        (StatusCode.DEADLINE_EXCEEDED, 1.25, True),
+        (StatusCode.DEADLINE_EXCEEDED, 1.51, False),
+        (StatusCode.PERMISSION_DENIED, 1.25, False),
+        (StatusCode.CANCELLED, 0.01, False),
+    ],
+)
+def test_only_a_punctual_timeout_is_silence(
+    code: StatusCode, lasts: float, is_silent: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    asked: list[bytes] = []
+    silences: list[None] = []
+
+    def fail(request: bytes, context: ServicerContext) -> NoReturn:
+        asked.append(request)
+        context.abort(code, "")
+
+    async def scenario(_: list[str]) -> None:
+        with Mute(GetQuorum=fail) as agent:
+            async with connect(agent) as client:
+                stubs = await client._pool.stubs(0, client._pool.key_retry())
+                async with client._pool.join_probe(stubs, lambda: silences.append(None)):
+                    await until(lambda: len(asked) >= 2)
+        assert bool(silences) == is_silent
+
+    monkeypatch.setattr(probe, "now", itertools.count(step=lasts).__next__)
+    monkeypatch.setattr(probe, "call_until", lambda stop, method, request, _: call_until(stop, method, request, 60))
+    run(scenario, [])
+
+
+def test_a_fast_call_starts_no_probe(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def scenario(_: list[str]) -> None:
+        with Voter() as agent:
+            agent.is_free = True
+            async with connect(agent) as client, opened(client) as session:
+                await session.lock("a").acquire()
+
+    monkeypatch.setattr(pool, "PROBE_INTERVAL", 600)
+    monkeypatch.delattr(probe.Probe, "join")
+    run(scenario, [])
