@@ -13,8 +13,10 @@ import {
   Client,
   DeadlineExceeded,
   type Election,
+  type EnterOptions,
   type Lock,
   type PathRange,
+  type QuorumLease,
   type Session,
   type Token,
   type Value,
@@ -56,6 +58,7 @@ class Known<T> {
 }
 
 const clients = new Known<Client>();
+const quorums = new Known<QuorumLease>();
 const sessions = new Known<Session>();
 const locks = new Known<Lock>();
 const elections = new Known<Election>();
@@ -107,6 +110,21 @@ const steps: Record<string, (args: Args) => Promise<Result> | Result> = {
   async quorum(args) {
     const { quorum } = await clients.get(args.client).quorum.get();
     return { has: quorum?.granted, epoch: quorum?.epoch };
+  },
+  async await_quorum(args) {
+    const lease = await clients.get(args.client).awaitQuorum({ timeoutMs: ms(args.timeout) });
+    return { epoch: quorums.put(lease, args.quorum).epoch };
+  },
+  has_quorum(args) {
+    return { valid: quorums.get(args.quorum).isValid() };
+  },
+  async quorum_lost(args) {
+    await quorums.get(args.quorum).waitLost();
+    return {};
+  },
+  async close_quorum(args) {
+    await quorums.get(args.quorum).close();
+    return {};
   },
   async open_session(args) {
     const { label, group } = args;
@@ -244,11 +262,27 @@ const steps: Record<string, (args: Args) => Promise<Result> | Result> = {
     return {};
   },
   async enter(args) {
-    const { participant, generation } = args;
-    return { generation: await barrierOf(args).enter({ ...waiting(args), participant, generation: big(generation) }) };
+    return { generation: await barrierOf(args).enter(entering(args)) };
+  },
+  async meet(args) {
+    const met = await barrierOf(args).meet({ ...entering(args), value: args.value, rankOnly: args.rank_only });
+    return {
+      generation: met.generation,
+      token: shown(met.token),
+      rank: met.rank ?? null,
+      size: met.size,
+      names: met.participants.map((one) => one.name),
+      values: met.values.map(text),
+      absent: met.absent.map(absentShown),
+      absent_total: met.absentTotal,
+    };
   },
   async leave(args) {
     return { generation: await barrierOf(args).leave({ timeoutMs: ms(args.timeout) }) };
+  },
+  async leave_with_result(args) {
+    const { generation, absent } = await barrierOf(args).leaveWithResult({ timeoutMs: ms(args.timeout) });
+    return { generation, absent: absent.map(absentShown) };
   },
   async abort(args) {
     return { generation: await barrierOf(args).abort(args.reason) };
@@ -344,6 +378,10 @@ function waiting(args: Args): WaitOptions {
   return { timeoutMs: ms(args.timeout), keepPlace: args.keep_place };
 }
 
+function entering(args: Args): EnterOptions {
+  return { ...waiting(args), participant: args.participant, generation: big(args.generation) };
+}
+
 function freshness(args: Args) {
   return args.local ? { latest: false } : {};
 }
@@ -363,9 +401,9 @@ function electionOf({ session, path, value }: Args): Election {
 }
 
 function barrierOf(args: Args): Barrier {
-  const { session, path, count, members, group, least, double, departure } = args;
-  const times = { deadlineMs: ms(args.deadline), staysOpen: args.stays_open };
-  const options = { count, members, group, least, double, departure, ...times };
+  const { session, path, count, members, group, least, most, double, departure } = args;
+  const times = { deadlineMs: ms(args.deadline), lastCallMs: ms(args.last_call), staysOpen: args.stays_open };
+  const options = { count, members, group, least, most, double, departure, ...times };
   const known = barriers.find(session, path);
   const plan = JSON.stringify(options);
   if (known && (plan === "{}" || plan === JSON.stringify(known.options))) return known.barrier;
@@ -406,6 +444,10 @@ function enumShown(schema: DescEnum, value: number): string {
 /** A token as a list. Lists of tokens compare like the tokens. */
 function shown(token: Token | undefined): bigint[] | null {
   return token ? [token.epoch, token.counter] : null;
+}
+
+function absentShown({ name, reason }: v1.AbsentParticipant): string {
+  return `${name}:${enumShown(v1.AbsenceReasonSchema, reason)}`;
 }
 
 /** The first and the last entry of a listing. */

@@ -5,11 +5,12 @@
  */
 
 import { durationMs } from "@bufbuild/protobuf/wkt";
+import { absentText } from "../src/core/barrier-result.js";
 import type * as v1 from "../src/v1.js";
 import { NameKind, NameMode } from "../src/v1.js";
 import { badge, put, table } from "./elements.js";
 import { type Cluster, isOwn, nameOf } from "./model.js";
-import { byName, emptyText } from "./words.js";
+import { byName, emptyText, partiesText } from "./words.js";
 
 const MODE: Readonly<Record<number, string>> = {
   [NameMode.EXCLUSIVE]: "exclusive",
@@ -75,15 +76,21 @@ function barriers(cluster: Cluster): Node {
     .sort((a, b) => a.path.localeCompare(b.path))
     .map((barrier) => [
       barrier.path,
+      partiesText(barrier.plan),
       String(barrier.generation),
       barrierBadge(barrier),
       barrier.arrivedSessionIds
         .map((id) => nameOf(cluster.sessions.get(id) ?? { label: "", sessionId: id }))
         .join(", "),
-      barrier.inside || isEmpty(barrier) ? "" : String(barrier.missing),
+      barrier.inside || isEmpty(barrier) ? "" : missingText(barrier),
     ]);
   const none = emptyText(cluster.knowsCoordination, "Nobody waits at a barrier.");
-  return table(["path", "generation", "state", "there", "missing"], rows, none);
+  return table(["path", "waits for", "generation", "state", "there", "missing"], rows, none);
+}
+
+/** The number of missing participants, and those of them that are known. */
+function missingText({ missing, absent }: v1.Barrier): string {
+  return absent.length > 0 ? `${missing}: ${absentText(absent)}` : String(missing);
 }
 
 /** Whether nobody has entered the current generation. */
@@ -93,5 +100,6 @@ function isEmpty({ inside, arrivedSessionIds }: v1.Barrier): boolean {
 
 function barrierBadge(barrier: v1.Barrier): Node {
   if (barrier.inside) return badge("inside", "good");
+  if (barrier.open) return badge("open", "good");
   return isEmpty(barrier) ? badge("nobody waits", "plain") : badge("waiting", "busy");
 }

@@ -106,7 +106,7 @@ async function watchEvents(signal: AbortSignal): Promise<void> {
     const known = await client.call((stubs, how) => stubs.events.listEvents({ pageSize: 1000 }, how));
     cluster.hearHistory(known.events, timeOf);
   }
-  const watch = client.events.watch({ kinds: KINDS, cursor, signal });
+  const watch = client.events.watch({ kinds: KINDS, withMissedViews: true, cursor, signal });
   try {
     for await (const message of watch) {
       const event = message.message.case === "event" ? message.message.value : undefined;

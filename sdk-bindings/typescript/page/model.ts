@@ -12,6 +12,7 @@ import { Access } from "./access.js";
 import { connectionChanges } from "./connections.js";
 import { Services } from "./services.js";
 import { Timeline } from "./timeline.js";
+import { idText } from "./words.js";
 
 /** Prefix of the names that the cluster itself uses. */
 const OWN = "_quorate/";
@@ -72,7 +73,9 @@ export class Cluster {
         for (const node of message.value.nodes) this.#hearNode(node, at);
         break;
       case "view":
-        if (!message.value.missed) this.#enter(message.value, ViewState.INSTALLED);
+        // The view of a snapshot that tells of a gap comes once more, and keeps its state.
+        if (idText(message.value.id) === idText(this.view?.id)) this.view = message.value;
+        else if (!message.value.missed) this.#enter(message.value, ViewState.INSTALLED);
         break;
       case "transitionStarted":
         this.state = ViewState.TRANSITION;

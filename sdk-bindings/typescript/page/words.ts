@@ -4,6 +4,7 @@
  * @module
  */
 
+import { durationMs } from "@bufbuild/protobuf/wkt";
 import type * as v1 from "../src/v1.js";
 
 /** A duration. */
@@ -47,6 +48,28 @@ export function listing(all: readonly string[]): string {
 /** A number with its noun, such as "1 member" or "3 members". */
 export function count(number: number, thing: string): string {
   return `${number} ${thing}${number === 1 ? "" : "s"}`;
+}
+
+/** The participants of a barrier's plan, such as "2 to 8 sessions"; empty for a kind that is not known. */
+export function partiesText(plan: v1.BarrierPlan | undefined): string {
+  const parties = plan?.parties;
+  switch (parties?.case) {
+    case "count":
+      return count(parties.value, "session");
+    case "members": {
+      const labels = Object.entries(parties.value.labels).map(([label, value]) => `${label}=${value}`);
+      return labels.length > 0 ? `members with ${labels.sort().join(", ")}` : "all members";
+    }
+    case "group":
+      return `group ${parties.value.name}`;
+    case "rendezvous": {
+      const { least, most, lastCall } = parties.value;
+      const size = `rendezvous of ${least === most ? "" : `${least} to `}${count(most, "session")}`;
+      return lastCall ? `${size}, last call ${span(durationMs(lastCall))}` : size;
+    }
+    default:
+      return "";
+  }
 }
 
 /** The local time of day. */

@@ -103,7 +103,7 @@ export class Cache<E> implements AsyncDisposable {
     return this.#version;
   }
 
-  /** Whether the entries may be out of date: there is no stream, the agent is cut off, or the cache has ended. */
+  /** Whether the entries may be out of date: there is no stream, the agent is cut off or silent, or the cache ended. */
   get stale(): boolean {
     return !this.#isLive || this.#watch.endpoint === undefined || this.#watch.stale || this.#pool.closed;
   }

@@ -12,6 +12,7 @@ import { type Moment, now } from "./clock.js";
 import { renew } from "./keep-alive.js";
 import { duration, requestId } from "./messages.js";
 import type { Pool } from "./pool.js";
+import { QuorumLease, type QuorumWaitOptions } from "./quorum-lease.js";
 import {
   Barriers,
   Elections,
@@ -109,6 +110,16 @@ export abstract class ClientBase implements AsyncDisposable {
     const request = { prefix: text("prefix", prefix), consistency: v1.Consistency.LOCAL, pageSize: 1 };
     const { header } = await this.#pool.ask((stubs, how) => stubs.names.listNames(request, how));
     return header?.filtered ?? false;
+  }
+
+  /**
+   * Waits until the node of the first endpoint has quorum, also while its agent is down. Returns a lease that lasts as
+   * long as that is certain. Never asks another endpoint: the quorum of another node says nothing about this one.
+   *
+   * @throws DeadlineExceeded - The node had no quorum within `timeoutMs`.
+   */
+  awaitQuorum(options: QuorumWaitOptions = {}): Promise<QuorumLease> {
+    return QuorumLease.open(this.#pool, options);
   }
 
   /**

@@ -53,7 +53,10 @@ export class QuorateError extends Error {
 /** An option has a value that is not allowed. Nothing was sent. Do not retry: correct the option. */
 export class OptionsError extends QuorateError {}
 
-/** Browsers do not support this call. Nothing was sent. */
+/**
+ * Browsers do not support this call, and nothing was sent. From {@link Barrier.meet}: the barrier was passed, but the
+ * agents have no result of it.
+ */
 export class NotSupported extends QuorateError {}
 
 /** The cache was closed before or during the wait. */
@@ -300,7 +303,12 @@ export class BarrierMismatch extends Refused {}
 /** The barrier is empty, or this session has not joined it. */
 export class BarrierNotThere extends Refused {}
 
-/** This generation of the barrier was broken, and nobody passed. The metadata `why` has the reason. */
+/**
+ * This generation of the barrier was broken: nobody passed, or nobody left without an error.
+ *
+ * The metadata has `generation`, `why` (`aborted`, `overdue`, `departed`, `late` or `forgotten`), `participant` (who
+ * aborted or ended; may be absent), and `missing` (a JSON array of the first 8 names).
+ */
 export class BarrierBroken extends Refused {}
 
 /** The request id was already used for a different request. Nothing was changed. */

@@ -9,7 +9,7 @@ import { Code, ConnectError } from "@connectrpc/connect";
 import * as v1 from "../v1.js";
 import { type Moment, now } from "./clock.js";
 import type { Scope } from "./scope.js";
-import { whileResponsive } from "./silence.js";
+import { type Probe, whileResponsive } from "./silence.js";
 import type { How, Stubs } from "./stubs.js";
 import { inTime, LATE, Outbox } from "./wait.js";
 
@@ -32,6 +32,7 @@ async function* once<M>(message: M): AsyncIterable<M> {
  */
 export async function keepAlive(
   stubs: Stubs,
+  probe: Probe,
   token: string,
   paceMs: number,
   renewed: (sent: Moment) => void,
@@ -43,7 +44,7 @@ export async function keepAlive(
   for (let reading = answers.next(); ;) {
     const sent = now();
     signs.send(sign);
-    const answer = await whileResponsive(stubs, scope, inTime(reading, paceMs));
+    const answer = await whileResponsive(probe, scope, inTime(reading, paceMs));
     if (answer === LATE || answer.done) return;
     renewed(sent);
     // Any message before the next keepalive is the end of the stream: the session is over, or the agent is stopping.

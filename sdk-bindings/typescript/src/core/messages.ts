@@ -14,8 +14,9 @@ import { OptionsError, type QuorateError } from "./errors.js";
 export type Mode = "exclusive" | "shared" | "counted";
 
 /**
- * What happens if a participant leaves before all have arrived: the generation is broken, or the barrier waits for
- * another participant, or for one participant fewer.
+ * What happens if the session of a participant ends while it waits: the generation is broken, or the barrier waits for
+ * another participant, or for one participant fewer. Inside a double barrier, `abort` breaks the generation, and with
+ * the others the participant counts as having left.
  */
 export type Departure = "abort" | "wait" | "shrink";
 
@@ -120,21 +121,31 @@ export function claim(path: string, options: LockOptions): v1.LockClaim {
 }
 
 /**
- * Settings of a barrier. All participants must give the same settings, with exactly one of `count`, `members` and
- * `group`.
+ * Settings of a barrier. All participants must give the same settings, with exactly one of `count`, `members`,
+ * `group` and `most`.
  */
 export interface BarrierOptions {
-  /** Waits for this number of sessions. */
+  /** Waits for this number of sessions. Further ones wait for the next generation. */
   readonly count?: number | undefined;
   /** Waits for one session through each member that has these labels; `{}` for all members. */
   readonly members?: Readonly<Record<string, string>> | undefined;
   /** Waits for all sessions of this group. */
   readonly group?: string | undefined;
-  /** The minimum number of sessions in the group. Default: 1. */
+  /**
+   * Makes a rendezvous of `least` to this number of sessions. Each generation waits for the participants of the last one
+   * whose sessions live, and takes in newcomers. Further ones wait as spares.
+   */
+  readonly most?: number | undefined;
+  /** The minimum number of sessions in the group or the rendezvous. Default: 1. */
   readonly least?: number | undefined;
+  /**
+   * How long a rendezvous waits for further arrivals once `least` are there, in milliseconds. Applies to the first
+   * generation, and after the loss of a participant. Default: 0.
+   */
+  readonly lastCallMs?: number | undefined;
   /** Whether the participants also wait for each other when they leave. Default: no. */
   readonly double?: boolean | undefined;
-  /** What happens if a participant leaves before all have arrived. Default: `abort`. */
+  /** What happens if the session of a participant ends. A rendezvous ignores it, and goes on. Default: `abort`. */
   readonly departure?: Departure | undefined;
   /** Maximum duration of a generation, from the first arrival to the last, in milliseconds. Default: no limit. */
   readonly deadlineMs?: number | undefined;
@@ -158,10 +169,20 @@ export function plan(options: BarrierOptions): v1.BarrierPlan {
   });
 }
 
-function parties({ count, members, group, least = 1 }: BarrierOptions): v1.BarrierPlan["parties"] {
-  if ([count, members, group].filter((party) => party !== undefined).length !== 1) {
-    throw new OptionsError("a barrier waits for exactly one of count, members and group");
+function parties({ count, members, group, most, least = 1, lastCallMs }: BarrierOptions): v1.BarrierPlan["parties"] {
+  if ([count, members, group, most].filter((party) => party !== undefined).length !== 1) {
+    throw new OptionsError("a barrier waits for exactly one of count, members, group and most");
   }
+  if (most !== undefined) {
+    const lastCall = duration(lastCallMs === 0 ? undefined : lastCallMs, "lastCallMs");
+    const value = create(v1.RendezvousPartiesSchema, {
+      least: whole("least", least),
+      most: whole("most", most),
+      lastCall,
+    });
+    return { case: "rendezvous", value };
+  }
+  if (lastCallMs !== undefined) throw new OptionsError("lastCallMs is only for a rendezvous: give most as well");
   if (count !== undefined) return { case: "count", value: whole("count", count) };
   if (members !== undefined) {
     object("members", members);

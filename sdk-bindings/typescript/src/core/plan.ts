@@ -138,6 +138,11 @@ export class Resume {
     return [...this.#tried.values()];
   }
 
+  /** Whether an endpoint has not failed since the last message. */
+  isFirstRound(endpoint: string): boolean {
+    return !this.#tried.has(endpoint);
+  }
+
   /**
    * Returns the next attempt to open a stream.
    *

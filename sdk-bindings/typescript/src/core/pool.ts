@@ -13,10 +13,10 @@ import { Outcome } from "./outcome.js";
 import { type Attempt, Plan, type Terms } from "./plan.js";
 import { type Route, SEARCH_MS } from "./route.js";
 import { type Scope, Scopes } from "./scope.js";
-import { whileResponsive } from "./silence.js";
+import { Probe, whileResponsive } from "./silence.js";
 import { findCurrent, MOVED, observed, staleOf } from "./stale.js";
 import { type Channel, type How, type Invoke, Stubs } from "./stubs.js";
-import { pause, SILENT } from "./wait.js";
+import { pause } from "./wait.js";
 
 /** Makes one attempt of a call. */
 type Send<T> = (attempt: Attempt, how: How, route: Route) => Promise<T>;
@@ -29,6 +29,7 @@ export class Pool {
   preferred = 0;
   readonly #channels: readonly Channel[];
   readonly #key: CurrentKey | undefined;
+  readonly #probes: readonly Probe[];
   readonly #requiringQuorum: readonly Stubs[];
   /** The endpoints whose last data was stale. */
   readonly #stale = new Set<string>();
@@ -42,6 +43,7 @@ export class Pool {
       channels.map((one) => new Stubs(observed(one, requireQuorum, (message) => this.observe(one.endpoint, message))));
     this.stubs = stubs(false);
     this.#requiringQuorum = stubs(true);
+    this.#probes = channels.map((one, index) => new Probe(this.at(index), () => this.#avoid(index), one.mostCalls));
   }
 
   get closed(): boolean {
@@ -107,19 +109,19 @@ export class Pool {
       const scope = this.open(how.signal);
       try {
         const work = invoke(this.at(index, requireQuorum), { ...how, signal: scope.signal });
-        return await whileResponsive(this.at(index), scope, work, () => void this.leaveStale(index, route, scope));
+        return await whileResponsive(this.probe(index), scope, work, () => void this.leaveStale(index, route, scope));
       } catch (error) {
         throw scope.signal.reason === MOVED ? MOVED : error;
       } finally {
-        if (scope.signal.reason === SILENT) this.#avoid(index);
         scope.close();
       }
     };
     return this.#call(patient, { limitMs, share: false }, signal);
   }
 
-  /** Lets later calls start at another endpoint. */
+  /** Lets later calls start at another endpoint than this silent one, and with a new connection if they come back. */
   #avoid(index: number): void {
+    this.#channels[index]?.replace?.();
     if (this.preferred === index) this.preferred = (index + 1) % this.stubs.length;
   }
 
@@ -152,6 +154,13 @@ export class Pool {
     const stubs = (requireQuorum ? this.#requiringQuorum : this.stubs)[index];
     if (!stubs) throw new RangeError(`there is no endpoint ${index}`);
     return stubs;
+  }
+
+  /** Returns the probe that all watches and waiting calls of an endpoint share. */
+  probe(index: number): Probe {
+    const probe = this.#probes[index];
+    if (!probe) throw new RangeError(`there is no endpoint ${index}`);
+    return probe;
   }
 
   /** Makes the record of the key for a call or a stream. */

@@ -7,7 +7,8 @@
 
 export type { Interceptor } from "@connectrpc/connect";
 export * as v1 from "../v1.js";
-export { Barrier, type EnterOptions } from "./barrier.js";
+export { Barrier, type EnterOptions, type MeetOptions } from "./barrier.js";
+export type { BarrierResult, LeaveResult } from "./barrier-result.js";
 export { Cache, type CacheOptions, type CacheWaitOptions } from "./cache.js";
 export { type CallOptions, ClientBase } from "./client.js";
 export { Election } from "./election.js";
@@ -27,6 +28,7 @@ export {
 } from "./messages.js";
 export type { CallTimes, Hooks, Staleness } from "./options.js";
 export type { WaitOptions } from "./pool.js";
+export { QuorumLease, type QuorumWaitOptions } from "./quorum-lease.js";
 export {
   Barriers,
   Elections,
@@ -41,6 +43,7 @@ export {
   Recovery,
   Sessions,
   Sites,
+  type ViewWatchOptions,
 } from "./services.js";
 export { type BindOptions, type LossOptions, Session, type SessionOptions } from "./session.js";
 export type { How, Invoke, Stubs } from "./stubs.js";

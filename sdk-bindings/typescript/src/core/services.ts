@@ -36,8 +36,17 @@ export abstract class Service {
   }
 }
 
+/** Options of a watch that sends views. */
+export interface ViewWatchOptions extends CursorOptions {
+  /**
+   * Also sends the views with `missed`, such as those of the other side of a partition. They are history, and no change
+   * of the members. Default: no.
+   */
+  readonly withMissedViews?: boolean | undefined;
+}
+
 /** Options for watching the members. */
-export interface MembershipWatchOptions extends CursorOptions {
+export interface MembershipWatchOptions extends ViewWatchOptions {
   /** Sends the figures of all nodes and links at this interval: 100 to 3,600,000 milliseconds. Default: never. */
   readonly figuresIntervalMs?: number | undefined;
 }
@@ -67,11 +76,12 @@ export class Membership extends Service {
 
   /** Watches views, transitions, nodes and links. */
   watch(options: MembershipWatchOptions = {}): Watch<v1.WatchMembershipResponse> {
+    const { withMissedViews = false } = options;
     const figuresInterval = duration(options.figuresIntervalMs);
     return new Watch(
       this.pool,
       (stubs, cursor, how) => {
-        const request = create(v1.WatchMembershipRequestSchema, { cursor });
+        const request = create(v1.WatchMembershipRequestSchema, { cursor, withMissedViews });
         request.figuresInterval = figuresInterval;
         return stubs.membership.watchMembership(request, how);
       },
@@ -220,7 +230,7 @@ export class Sessions extends Service {
 }
 
 /** Options for watching events. */
-export interface EventWatchOptions extends CursorOptions {
+export interface EventWatchOptions extends ViewWatchOptions {
   /** The kinds of events. Default: all kinds. */
   readonly kinds?: readonly v1.EventKind[] | undefined;
   /** Sends only those events of names and barriers whose paths have this prefix. */
@@ -231,10 +241,10 @@ export interface EventWatchOptions extends CursorOptions {
 export class Events extends Service {
   /** Watches events of views, quorum, sessions, names and barriers. */
   watch(options: EventWatchOptions = {}): Watch<v1.WatchEventsResponse> {
-    const { kinds = [], pathPrefix = "" } = options;
+    const { kinds = [], pathPrefix = "", withMissedViews = false } = options;
     return new Watch(
       this.pool,
-      (stubs, cursor, how) => stubs.events.watchEvents({ cursor, kinds: [...kinds], pathPrefix }, how),
+      (stubs, cursor, how) => stubs.events.watchEvents({ cursor, kinds: [...kinds], pathPrefix, withMissedViews }, how),
       options,
     );
   }

@@ -22,11 +22,9 @@ import { type BarrierOptions, bytes, type LockOptions, type Loss, plan, requestI
 import type { Pool } from "./pool.js";
 import { Rotation } from "./rotation.js";
 import { type Scope, Scopes } from "./scope.js";
-import type { Invoke, Stubs } from "./stubs.js";
-import { abortable, Change, pause } from "./wait.js";
+import type { Invoke } from "./stubs.js";
+import { abortable, Change, CLOCK_CHECK_MS, pause } from "./wait.js";
 
-/** Longest sleep of a wait. Timers do not count a suspension of the machine, so the clock is read this often. */
-const CLOCK_CHECK_MS = 1000;
 /** Maximum time to close a session. */
 const CLOSE_MS = 5000;
 
@@ -188,7 +186,7 @@ export class Session implements AsyncDisposable {
   /**
    * Makes a barrier that this session can enter. Sends nothing. All participants must give the same settings.
    *
-   * @throws OptionsError - Not exactly one of `count`, `members` and `group` is given.
+   * @throws OptionsError - Not exactly one of `count`, `members`, `group` and `most` is given.
    */
   barrier(path: string, options: BarrierOptions): Barrier {
     return new Barrier(this, path, plan(options));
@@ -367,7 +365,7 @@ export class Session implements AsyncDisposable {
         const { index, pauseMs } = rotation.step();
         await pause(Math.min(pauseMs, paceMs), signal);
         const before = this.#sent;
-        await this.#keepAt(this.pool.at(index), paceMs, retry, signal);
+        await this.#keepAt(index, paceMs, retry, signal);
         if (this.#sent !== before) rotation.reset();
       }
     } catch (error) {
@@ -375,7 +373,8 @@ export class Session implements AsyncDisposable {
     }
   }
 
-  async #keepAt(stubs: Stubs, paceMs: number, retry: KeyRetry, signal: AbortSignal): Promise<void> {
+  async #keepAt(index: number, paceMs: number, retry: KeyRetry, signal: AbortSignal): Promise<void> {
+    const stubs = this.pool.at(index);
     const stream = this.pool.open(signal);
     const renewed = (sent: Moment) => {
       this.#sent = sent;
@@ -383,7 +382,7 @@ export class Session implements AsyncDisposable {
     };
     retry.begin();
     try {
-      await keepAlive(stubs, this.token, paceMs, renewed, stream);
+      await keepAlive(stubs, this.pool.probe(index), this.token, paceMs, renewed, stream);
     } catch (error) {
       signal.throwIfAborted();
       this.#failed(stubs.endpoint, error, retry);

@@ -60,7 +60,7 @@ export async function findCurrent(
   scope: Scope,
 ): Promise<number | undefined> {
   const probe = async (stubs: Stubs, index: number) => {
-    const { quorum, header } = await stubs.quorum.getQuorum({}, { signal: scope.signal, timeoutMs });
+    const { quorum, header } = await stubs.quorum.getQuorum({ probe: true }, { signal: scope.signal, timeoutMs });
     if (quorum?.granted && !header?.stale) return index;
     throw new Error("not current");
   };

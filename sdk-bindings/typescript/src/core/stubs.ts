@@ -13,6 +13,10 @@ export interface Channel {
   readonly transport: Transport;
   /** The same connection, which also sends the larger requests for durable values. */
   readonly valueTransport: Transport;
+  /** The number of calls after which further ones wait inside this program. Default: no limit. */
+  readonly mostCalls?: number | undefined;
+  /** Makes later calls use a new connection, because this one may be dead. Calls under way continue. */
+  replace?(): void;
   /** Closes the connection. */
   close(): void;
 }

@@ -4,6 +4,9 @@
  * @module
  */
 
+/** Longest sleep of a wait. Timers do not count a suspension of the machine, so the clock is read this often. */
+export const CLOCK_CHECK_MS = 1000;
+
 /** The result of {@link inTime} after a timeout. */
 export const LATE: unique symbol = Symbol("late");
 

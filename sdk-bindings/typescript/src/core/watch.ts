@@ -14,7 +14,7 @@ import { MOVED, staleOf } from "./stale.js";
 import type { How, Stubs } from "./stubs.js";
 import { pause, SILENT, Watchdog } from "./wait.js";
 
-/** Time without any message after which an agent counts as gone. Agents send bookmarks more often. */
+/** Time without any message after which a stream counts as lost, even if probes are answered. Agents send bookmarks more often. */
 const IDLE_MS = 15_000;
 
 /** Options of a watch. */
@@ -40,16 +40,17 @@ interface Stream<M> {
   readonly messages: AsyncIterator<M>;
   readonly scope: Scope;
   readonly watchdog: Watchdog;
+  isProbed: boolean;
 }
 
 /**
  * A stream of messages that continues at any agent: a snapshot first, then changes, and bookmarks while nothing
  * changes.
  *
- * When the stream breaks, ends or is silent, the watch continues after its last message, at the next endpoint. The
- * agent then sends a snapshot with a `reason`: `RESUMED` means that there is no gap. `LAGGED` and `HISTORY_DROPPED`
- * mean that changes are missing, and that the snapshot replaces them. `ACCESS_CHANGED` replaces the state, too: the
- * client may now see other paths. The watch returns all of these messages.
+ * When the stream breaks or ends, and within 2 s when its agent stops responding, the watch continues after its last
+ * message, at the next endpoint. The agent then sends a snapshot with a `reason`: `RESUMED` means that there is no gap.
+ * `LAGGED` and `HISTORY_DROPPED` mean that changes are missing, and that the snapshot replaces them. `ACCESS_CHANGED`
+ * replaces the state, too: the client may now see other paths. The watch returns all of these messages.
  *
  * Watches of values and names return a snapshot or a transaction only after all its messages have arrived, and only
  * once. The last of them has a `cursor`. A snapshot begins with the message that has `first`.
@@ -101,7 +102,10 @@ export class Watch<M extends object> implements AsyncIterableIterator<M>, AsyncD
     return this.#stream?.endpoint;
   }
 
-  /** Whether the last message, bookmarks included, came from an agent that is cut off or has not joined. */
+  /**
+   * Whether the last message, bookmarks included, came from an agent that is cut off or has not joined, or an agent has
+   * been silent since then.
+   */
   get stale(): boolean {
     return this.#stale;
   }
@@ -190,10 +194,12 @@ export class Watch<M extends object> implements AsyncIterableIterator<M>, AsyncD
     return undefined;
   }
 
-  async #receive({ endpoint, index, messages, scope, watchdog }: Stream<M>): Promise<M | undefined> {
+  async #receive(stream: Stream<M>): Promise<M | undefined> {
+    const { endpoint, index, messages, scope, watchdog } = stream;
     let read: IteratorResult<M>;
     try {
       read = await watchdog.wait(messages.next());
+      if (scope.signal.reason === SILENT) throw SILENT;
     } catch (error) {
       if (scope.signal.reason === SILENT) {
         this.#resume.ended({ endpoint, what: "silent", silent: true });
@@ -212,6 +218,8 @@ export class Watch<M extends object> implements AsyncIterableIterator<M>, AsyncD
       this.#resume.ended({ endpoint, what: "the stream was ended", silent: false });
       return undefined;
     }
+    this.#probe(stream);
+    this.#pool.probe(index).heard();
     this.#stale = staleOf(read.value) ?? false;
     this.#pool.observe(endpoint, read.value);
     if (this.#stale) void this.#pool.leaveStale(index, this.#resume.route, scope);
@@ -225,18 +233,34 @@ export class Watch<M extends object> implements AsyncIterableIterator<M>, AsyncD
     this.#scope = scope;
     const { index, pauseMs, requireQuorum } = this.#resume.step();
     await pause(pauseMs, scope.signal);
+    scope.signal.throwIfAborted();
     const stubs = this.#pool.at(index, requireQuorum);
     this.#retry.begin();
     const messages = this.#openStream(stubs, this.#resume.cursor, { signal: scope.signal })[Symbol.asyncIterator]();
     this.#resume.opened();
-    const watchdog = new Watchdog(IDLE_MS, () => scope.close(SILENT));
-    this.#stream = { endpoint: stubs.endpoint, index, messages, scope, watchdog };
+    const watchdog = new Watchdog(IDLE_MS, () => this.#leaveSilent(scope));
+    scope.signal.addEventListener("abort", () => watchdog.close());
+    this.#stream = { endpoint: stubs.endpoint, index, messages, scope, watchdog, isProbed: false };
+    // In later rounds, probes begin with the first message, so that a slow link has the time to connect.
+    if (this.#resume.isFirstRound(stubs.endpoint)) this.#probe(this.#stream);
     return this.#stream;
+  }
+
+  #probe(stream: Stream<M>): void {
+    if (stream.isProbed) return;
+    stream.isProbed = true;
+    this.#pool.probe(stream.index).listen(stream.scope.signal, (state) => {
+      if (state === "silent") this.#leaveSilent(stream.scope);
+    });
+  }
+
+  #leaveSilent(scope: Scope): void {
+    this.#stale = true;
+    scope.close(SILENT);
   }
 
   #drop(): void {
     this.#batcher?.discard();
-    this.#stream?.watchdog.close();
     this.#scope?.close();
     this.#scope = undefined;
     this.#stream = undefined;

@@ -64,7 +64,7 @@ export async function waitedForOthers({ pool }: Owner, look: Invoke<boolean>): P
   const how = { limitMs: GRACE_MS };
   const looked = pool.call(look, how).catch(async (error: unknown) => {
     if (!(error instanceof AccessDenied)) throw error;
-    return (await pool.call(({ quorum }, attempt) => quorum.getQuorum({}, attempt), how)).quorum?.granted;
+    return (await pool.call(({ quorum }, attempt) => quorum.getQuorum({ probe: true }, attempt), how)).quorum?.granted;
   });
   return (await soon(looked)) ?? false;
 }

@@ -38,7 +38,7 @@ export function openChannel(endpoint: string, options: Connecting): Channel {
       interceptors: [nameAgent, ...options.interceptors],
     });
   const [transport, valueTransport] = [open(MAX_REQUEST), open(MAX_VALUE_REQUEST)];
-  return { endpoint, transport, valueTransport, close: () => connection.close() };
+  return { endpoint, transport, valueTransport, replace: () => connection.replace(), close: () => connection.close() };
 }
 
 /** The URL of an endpoint, and how to connect to it. */
@@ -67,6 +67,8 @@ class Connection implements Pick<Http2SessionManager, "authority" | "request" | 
   readonly #make: () => Http2SessionManager;
   readonly #timeoutMs: number;
   #manager: Http2SessionManager;
+  /** Replaced connections, which may still have calls. */
+  readonly #replaced = new Set<Http2SessionManager>();
 
   constructor(url: string, session: SecureClientSessionOptions, options: Connecting) {
     // Idle connections are not probed: Connect would also probe a connection that is gone, which ends the process. It
@@ -99,8 +101,20 @@ class Connection implements Pick<Http2SessionManager, "authority" | "request" | 
     this.#manager.notifyResponseByteRead(stream);
   }
 
+  /** Makes later calls use a new connection. One that is still being made stays, because its link may be slow. */
+  replace(): void {
+    if (this.#manager.state() === "connecting") return;
+    for (const old of this.#replaced) {
+      if (old.state() === "open") continue;
+      old.abort(new ConnectError("the connection was replaced", Code.Unavailable));
+      this.#replaced.delete(old);
+    }
+    this.#replaced.add(this.#manager);
+    this.#manager = this.#make();
+  }
+
   /** Closes the connection, and ends all its calls. */
   close(): void {
-    this.#manager.abort();
+    for (const manager of [this.#manager, ...this.#replaced]) manager.abort();
   }
 }

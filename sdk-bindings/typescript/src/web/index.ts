@@ -18,6 +18,9 @@ import type { Channel } from "../core/stubs.js";
 
 export * from "../core/public.js";
 
+/** The number of connections that a browser opens to a server. Without TLS, each has one call at a time. */
+const HTTP1_CONNECTIONS = 6;
+
 /** Options of a client. Times are in milliseconds. A value that is out of range throws {@link OptionsError}. */
 export interface ClientOptions extends Level, CallTimes, Staleness, Hooks {
   /**
@@ -75,8 +78,9 @@ function openChannel(baseUrl: string, options: ClientOptions): Channel {
     baseUrl,
     interceptors: [...intercepting(options), ...bearer(fixedKey(options.key))],
   });
+  const mostCalls = baseUrl.startsWith("http:") ? HTTP1_CONNECTIONS : undefined;
   // Signals cancel calls, and the browser manages the connections.
-  return { endpoint: baseUrl, transport, valueTransport: transport, close: () => {} };
+  return { endpoint: baseUrl, transport, valueTransport: transport, mostCalls, close: () => {} };
 }
 
 /** Checks a URL, and returns it in its usual form. */

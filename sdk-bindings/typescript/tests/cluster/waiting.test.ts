@@ -113,6 +113,34 @@ scenario("who gives up waiting at a barrier is not counted", async (client) => {
   assert.equal(a, b);
 });
 
+scenario("a barrier gathers values, names who is inside, and is broken by a failure", async (client) => {
+  await using one = await client.openSession();
+  await using two = await client.openSession();
+  const plan = { least: 2, most: 3, lastCallMs: 100, double: true };
+  const [first, second] = [one.barrier("ts/wait/meet", plan), two.barrier("ts/wait/meet", plan)];
+  const [a, b] = await Promise.all([
+    first.meet({ participant: "one", value: "a" }),
+    second.meet({ participant: "two", value: "b" }),
+  ]);
+  const values = a.values.map((value) => new TextDecoder().decode(value));
+  assert.deepEqual([values[a.rank ?? -1], values[b.rank ?? -1]], ["a", "b"]);
+  assert.match((await notGranted((timeoutMs) => first.leave({ timeoutMs }))).message, /still inside: two$/);
+  await Promise.all([first.leave(), second.leave()]);
+  const failed = assert.rejects(
+    second.run(() => Promise.reject(new RangeError()), { participant: "two" }),
+    RangeError,
+  );
+  await assert.rejects(
+    first.run(() => failed, { participant: "one" }),
+    (error) => {
+      assert(error instanceof q.BarrierBroken);
+      assert.deepEqual([error.metadata.why, error.metadata.participant], ["aborted", "two"]);
+      assert.match(error.message, /failed with RangeError/);
+      return true;
+    },
+  );
+});
+
 scenario("a session holds an exclusive lock once at a time", async (client) => {
   await using session = await client.openSession();
   const [one, two] = [session.lock("ts/turns"), session.lock("ts/turns")];

@@ -39,7 +39,7 @@ await using session = await client.openSession({ label: "page test", ttlMs: 30_0
 await session.lock("page/lock").acquire();
 await session.election("page/election", "the boss").campaign();
 await session.bind("page/name", "10.0.0.1");
-const gate = session.barrier("page/gate", { count: 2 });
+const gate = session.barrier("page/gate", { least: 2, most: 3 });
 const waiting = gate.enter();
 
 // What runs at the third agent, while that is there.
@@ -90,6 +90,7 @@ try {
   await shows("elections", "the boss");
   await shows("names", "10.0.0.1");
   await shows("barriers", "page/gate");
+  await shows("barriers", "rendezvous of 2 to 3 sessions");
   const service = (name: string) => page.locator("#services tr", { has: page.getByRole("rowheader", { name }) });
   await service("web").getByText("on n3, ready").waitFor();
   await node("n3").getByText("web", { exact: true }).waitFor();

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { v1 } from "quorate";
 import { replicaText, replicationProblem, Services, stateOf } from "../../page/services.js";
-import { age, span } from "../../page/words.js";
+import { age, partiesText, span } from "../../page/words.js";
 
 const AT = new Date(0);
 const { InstanceState, RecoveryStage, ServiceIntent } = v1;
@@ -46,6 +46,18 @@ test("a service stands as its instances and operators have it", () => {
   assert.equal(stateOfWeb({ blocked: [{ service: "web", requires: "db" }] }, {}), "blocked");
   assert.equal(stateOfWeb({ unplaced: [{ service: "web" }] }, {}), "unplaced");
   assert.equal(stateOfWeb({ standby: ["web"] }, {}), "standby");
+});
+
+test("each plan of a barrier has a text", () => {
+  const shown = (parties: NonNullable<MessageInitShape<typeof v1.BarrierPlanSchema>["parties"]>) =>
+    partiesText(create(v1.BarrierPlanSchema, { parties }));
+  assert.equal(shown({ case: "count", value: 3 }), "3 sessions");
+  assert.equal(shown({ case: "members", value: {} }), "all members");
+  assert.equal(shown({ case: "members", value: { labels: { role: "db" } } }), "members with role=db");
+  assert.equal(shown({ case: "group", value: { name: "web" } }), "group web");
+  assert.equal(shown({ case: "rendezvous", value: { least: 2, most: 2 } }), "rendezvous of 2 sessions");
+  const value = { least: 2, most: 8, lastCall: { seconds: 5n } };
+  assert.equal(shown({ case: "rendezvous", value }), "rendezvous of 2 to 8 sessions, last call 5.0 s");
 });
 
 test("a promoted role has a state of its own, and its service has the scores", () => {

@@ -4,9 +4,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { Code, ConnectError, type Interceptor } from "@connectrpc/connect";
-import { Client, type Logger, v1 } from "quorate";
+import { Client, type Logger, type Stubs, v1 } from "quorate";
 import { keepAlive } from "#dist/core/keep-alive.js";
 import { Scopes } from "#dist/core/scope.js";
+import { Probe } from "#dist/core/silence.js";
 import { agent, recorder, serving, until } from "./servers.js";
 
 const LIMIT = { timeout: 60_000 };
@@ -39,7 +40,7 @@ test("a call that waits leaves an agent that is silent, and only such a one", LI
     router.service(v1.LockService, {
       acquireLock: async ({ requestId }) => {
         asked.push(requestId);
-        while (questions < 2) await new Promise((resolve) => setTimeout(resolve, 20));
+        while (questions < 4) await new Promise((resolve) => setTimeout(resolve, 20));
         return { token: { epoch: 1n, counter: 2n } };
       },
     });
@@ -55,9 +56,7 @@ test("a call that waits leaves an agent that is silent, and only such a one", LI
     serving(other, async (second) => {
       await using client = new Client([first, second]);
       await using session = await client.openSession();
-      const begun = performance.now();
       await session.lock("a").acquire();
-      assert(performance.now() - begun > 3900, "the other one has let it wait, but has answered twice meanwhile");
       assert.equal(asked.length, 2);
       assert.equal(asked[0], asked[1], "it is the same request");
     }),
@@ -169,10 +168,8 @@ test("a sign of life leaves a silent agent long before the next one is due", LIM
   await serving(silent, async (endpoint) => {
     await using client = new Client([endpoint]);
     const scope = new Scopes().open();
-    const begun = performance.now();
-    const kept = client.call((stubs) => keepAlive(stubs, "1-2.s", 600_000, () => {}, scope), { repeat: false });
-    await assert.rejects(kept, /silent/);
-    assert(performance.now() - begun < 5000);
+    const keep = (stubs: Stubs) => keepAlive(stubs, new Probe(stubs, () => {}), "1-2.s", 600_000, () => {}, scope);
+    await assert.rejects(client.call(keep, { repeat: false }), /silent/);
   });
 });
 

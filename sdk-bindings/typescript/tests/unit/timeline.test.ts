@@ -4,6 +4,7 @@ import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { v1 } from "quorate";
 import { causes, headline, phases } from "../../page/changes.js";
 import { connectionChanges } from "../../page/connections.js";
+import { Cluster } from "../../page/model.js";
 import type { Change } from "../../page/services.js";
 import { Timeline, type Topic } from "../../page/timeline.js";
 
@@ -96,6 +97,19 @@ test("a view of another side is told as such", () => {
   timeline.hearView(lost({ missed: true }), new Date(5000), "n3");
   timeline.hearView(lost({ missed: true, incarnation: 1n }), new Date(4000), "n1");
   assert.deepEqual(texts(timeline), ["on the other side, at n1: n3 was lost", "n3 was lost"]);
+});
+
+test("the view of a snapshot that comes once more is listed once, and stays stable", () => {
+  const cluster = new Cluster();
+  const [view, at] = [lost(), new Date(5000)];
+  const event = { kind: { case: "view" as const, value: view } };
+  cluster.hearHistory([create(v1.EventSchema, event)], () => at);
+  const snapshot = { case: "snapshot" as const, value: { view, state: v1.ViewState.STABLE } };
+  for (const message of [snapshot, event.kind]) {
+    cluster.hearMembership(create(v1.WatchMembershipResponseSchema, { message }), at);
+  }
+  cluster.hearEvent(create(v1.WatchEventsResponseSchema, { message: { case: "event", value: event } }), at);
+  assert.deepEqual([texts(cluster.timeline), cluster.state], [["n3 was lost"], v1.ViewState.STABLE]);
 });
 
 test("the recovery from a change is one entry, and what services do later is another", () => {

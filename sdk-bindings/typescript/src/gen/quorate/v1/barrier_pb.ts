@@ -12,7 +12,7 @@ import type { ResponseHeader } from "./common_pb.js";
 import { file_quorate_v1_common } from "./common_pb.js";
 import type { Bookmark } from "./membership_pb.js";
 import { file_quorate_v1_membership } from "./membership_pb.js";
-import type { Consistency } from "./name_pb.js";
+import type { Consistency, Token } from "./name_pb.js";
 import { file_quorate_v1_name } from "./name_pb.js";
 import { file_quorate_v1_rights } from "./rights_pb.js";
 import type { Message } from "@bufbuild/protobuf";
@@ -21,7 +21,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file quorate/v1/barrier.proto.
  */
 export const file_quorate_v1_barrier: GenFile = /*@__PURE__*/
-  fileDesc("ChhxdW9yYXRlL3YxL2JhcnJpZXIucHJvdG8SCnF1b3JhdGUudjEihgIKC0JhcnJpZXJQbGFuEg8KBWNvdW50GAEgASgNSAASLAoHbWVtYmVycxgCIAEoCzIZLnF1b3JhdGUudjEuTWVtYmVyUGFydGllc0gAEikKBWdyb3VwGAMgASgLMhgucXVvcmF0ZS52MS5Hcm91cFBhcnRpZXNIABIRCglpc19kb3VibGUYBCABKAgSLgoJZGVwYXJ0dXJlGAUgASgOMhsucXVvcmF0ZS52MS5EZXBhcnR1cmVQb2xpY3kSKwoIZGVhZGxpbmUYBiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SEgoKc3RheXNfb3BlbhgHIAEoCEIJCgdwYXJ0aWVzInUKDU1lbWJlclBhcnRpZXMSNQoGbGFiZWxzGAEgAygLMiUucXVvcmF0ZS52MS5NZW1iZXJQYXJ0aWVzLkxhYmVsc0VudHJ5Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiKwoMR3JvdXBQYXJ0aWVzEgwKBG5hbWUYASABKAkSDQoFbGVhc3QYAiABKA0ixwIKB0JhcnJpZXISDAoEcGF0aBgBIAEoCRIlCgRwbGFuGAIgASgLMhcucXVvcmF0ZS52MS5CYXJyaWVyUGxhbhISCgpnZW5lcmF0aW9uGAMgASgEEg4KBmluc2lkZRgEIAEoCBIbChNhcnJpdmVkX3Nlc3Npb25faWRzGAUgAygJEhsKE2xlYXZpbmdfc2Vzc2lvbl9pZHMYBiADKAkSDwoHbWlzc2luZxgHIAEoDRIVCg1taXNzaW5nX25vZGVzGAggAygJEhsKE21pc3Npbmdfc2Vzc2lvbl9pZHMYCSADKAkSKAoEcGFzdBgKIAMoCzIaLnF1b3JhdGUudjEuUGFzdEdlbmVyYXRpb24SDAoEb3BlbhgLIAEoCBIVCg1hcnJpdmVkX2NvdW50GAwgASgNEhUKDWxlYXZpbmdfY291bnQYDSABKA0iRgoOUGFzdEdlbmVyYXRpb24SEgoKZ2VuZXJhdGlvbhgBIAEoBBIQCghyZWxlYXNlZBgCIAEoCBIOCgZicm9rZW4YAyABKAkimAEKE0VudGVyQmFycmllclJlcXVlc3QSDwoHc2Vzc2lvbhgBIAEoCRIMCgRwYXRoGAIgASgJEiUKBHBsYW4YAyABKAsyFy5xdW9yYXRlLnYxLkJhcnJpZXJQbGFuEhIKCnJlcXVlc3RfaWQYBCABKAkSEwoLcGFydGljaXBhbnQYBSABKAkSEgoKZ2VuZXJhdGlvbhgGIAEoBCJWChRFbnRlckJhcnJpZXJSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEhIKCmdlbmVyYXRpb24YAiABKAQiXQoTQXdhaXRCYXJyaWVyUmVxdWVzdBIuCgVlbnRlchgBIAEoCzIfLnF1b3JhdGUudjEuRW50ZXJCYXJyaWVyUmVxdWVzdBIWCg5yZXF1aXJlX3F1b3J1bRgPIAEoCCKkAQoUQXdhaXRCYXJyaWVyUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIoCghib29rbWFyaxgCIAEoCzIULnF1b3JhdGUudjEuQm9va21hcmtIABIrCgZwYXNzZWQYAyABKAsyGS5xdW9yYXRlLnYxLkJhcnJpZXJQYXNzZWRIAEIJCgdtZXNzYWdlIiMKDUJhcnJpZXJQYXNzZWQSEgoKZ2VuZXJhdGlvbhgBIAEoBCJIChNMZWF2ZUJhcnJpZXJSZXF1ZXN0Eg8KB3Nlc3Npb24YASABKAkSDAoEcGF0aBgCIAEoCRISCgpyZXF1ZXN0X2lkGAMgASgJIlYKFExlYXZlQmFycmllclJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISEgoKZ2VuZXJhdGlvbhgCIAEoBCJnChFHZXRCYXJyaWVyUmVxdWVzdBIMCgRwYXRoGAEgASgJEiwKC2NvbnNpc3RlbmN5GAIgASgOMhcucXVvcmF0ZS52MS5Db25zaXN0ZW5jeRIWCg5yZXF1aXJlX3F1b3J1bRgPIAEoCCJmChJHZXRCYXJyaWVyUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIkCgdiYXJyaWVyGAIgASgLMhMucXVvcmF0ZS52MS5CYXJyaWVyIpIBChNMaXN0QmFycmllcnNSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoCRIRCglwYWdlX3NpemUYAiABKA0SEgoKcGFnZV90b2tlbhgDIAEoCRIsCgtjb25zaXN0ZW5jeRgEIAEoDjIXLnF1b3JhdGUudjEuQ29uc2lzdGVuY3kSFgoOcmVxdWlyZV9xdW9ydW0YDyABKAgiggEKFExpc3RCYXJyaWVyc1Jlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISJQoIYmFycmllcnMYAiADKAsyEy5xdW9yYXRlLnYxLkJhcnJpZXISFwoPbmV4dF9wYWdlX3Rva2VuGAMgASgJIjsKE1dhdGNoQmFycmllclJlcXVlc3QSDAoEcGF0aBgBIAEoCRIWCg5yZXF1aXJlX3F1b3J1bRgPIAEoCCLMAQoUV2F0Y2hCYXJyaWVyUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchImCgdiYXJyaWVyGAIgASgLMhMucXVvcmF0ZS52MS5CYXJyaWVySAASKwoKbm9fYmFycmllchgDIAEoCzIVLnF1b3JhdGUudjEuTm9CYXJyaWVySAASKAoIYm9va21hcmsYBCABKAsyFC5xdW9yYXRlLnYxLkJvb2ttYXJrSABCCQoHbWVzc2FnZSILCglOb0JhcnJpZXIiiAEKE0Fib3J0QmFycmllclJlcXVlc3QSDwoHc2Vzc2lvbhgBIAEoCRIMCgRwYXRoGAIgASgJEg4KBnJlYXNvbhgDIAEoCRISCgpyZXF1ZXN0X2lkGAQgASgJEi4KC3JlcXVlc3RfYWdlGA4gASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uIlYKFEFib3J0QmFycmllclJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISEgoKZ2VuZXJhdGlvbhgCIAEoBCqHAQoPRGVwYXJ0dXJlUG9saWN5EiAKHERFUEFSVFVSRV9QT0xJQ1lfVU5TUEVDSUZJRUQQABIaChZERVBBUlRVUkVfUE9MSUNZX0FCT1JUEAESGQoVREVQQVJUVVJFX1BPTElDWV9XQUlUEAISGwoXREVQQVJUVVJFX1BPTElDWV9TSFJJTksQAzL9BAoOQmFycmllclNlcnZpY2USVwoMRW50ZXJCYXJyaWVyEh8ucXVvcmF0ZS52MS5FbnRlckJhcnJpZXJSZXF1ZXN0GiAucXVvcmF0ZS52MS5FbnRlckJhcnJpZXJSZXNwb25zZSIE6OAYBBJZCgxBd2FpdEJhcnJpZXISHy5xdW9yYXRlLnYxLkF3YWl0QmFycmllclJlcXVlc3QaIC5xdW9yYXRlLnYxLkF3YWl0QmFycmllclJlc3BvbnNlIgTo4BgEMAESVwoMTGVhdmVCYXJyaWVyEh8ucXVvcmF0ZS52MS5MZWF2ZUJhcnJpZXJSZXF1ZXN0GiAucXVvcmF0ZS52MS5MZWF2ZUJhcnJpZXJSZXNwb25zZSIE6OAYAhJRCgpHZXRCYXJyaWVyEh0ucXVvcmF0ZS52MS5HZXRCYXJyaWVyUmVxdWVzdBoeLnF1b3JhdGUudjEuR2V0QmFycmllclJlc3BvbnNlIgTo4BgDElcKDExpc3RCYXJyaWVycxIfLnF1b3JhdGUudjEuTGlzdEJhcnJpZXJzUmVxdWVzdBogLnF1b3JhdGUudjEuTGlzdEJhcnJpZXJzUmVzcG9uc2UiBOjgGAMSWQoMV2F0Y2hCYXJyaWVyEh8ucXVvcmF0ZS52MS5XYXRjaEJhcnJpZXJSZXF1ZXN0GiAucXVvcmF0ZS52MS5XYXRjaEJhcnJpZXJSZXNwb25zZSIE6OAYAzABElcKDEFib3J0QmFycmllchIfLnF1b3JhdGUudjEuQWJvcnRCYXJyaWVyUmVxdWVzdBogLnF1b3JhdGUudjEuQWJvcnRCYXJyaWVyUmVzcG9uc2UiBOjgGARCfwoNaW8ucXVvcmF0ZS52MUIMQmFycmllclByb3RvUAFaMGdpdGh1Yi5jb20vcXVvcmF0ZS9xdW9yYXRlL3Nkay1iaW5kaW5ncy9nby92MTt2MaICA1FSVKoCClF1b3JhdGUuVjHKAgpRdW9yYXRlXFYx6gILUXVvcmF0ZTo6VjFiBnByb3RvMw", [file_google_protobuf_duration, file_quorate_v1_common, file_quorate_v1_membership, file_quorate_v1_name, file_quorate_v1_rights]);
+  fileDesc("ChhxdW9yYXRlL3YxL2JhcnJpZXIucHJvdG8SCnF1b3JhdGUudjEiuwIKC0JhcnJpZXJQbGFuEg8KBWNvdW50GAEgASgNSAASLAoHbWVtYmVycxgCIAEoCzIZLnF1b3JhdGUudjEuTWVtYmVyUGFydGllc0gAEikKBWdyb3VwGAMgASgLMhgucXVvcmF0ZS52MS5Hcm91cFBhcnRpZXNIABIzCgpyZW5kZXp2b3VzGAggASgLMh0ucXVvcmF0ZS52MS5SZW5kZXp2b3VzUGFydGllc0gAEhEKCWlzX2RvdWJsZRgEIAEoCBIuCglkZXBhcnR1cmUYBSABKA4yGy5xdW9yYXRlLnYxLkRlcGFydHVyZVBvbGljeRIrCghkZWFkbGluZRgGIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhISCgpzdGF5c19vcGVuGAcgASgIQgkKB3BhcnRpZXMidQoNTWVtYmVyUGFydGllcxI1CgZsYWJlbHMYASADKAsyJS5xdW9yYXRlLnYxLk1lbWJlclBhcnRpZXMuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASIrCgxHcm91cFBhcnRpZXMSDAoEbmFtZRgBIAEoCRINCgVsZWFzdBgCIAEoDSJeChFSZW5kZXp2b3VzUGFydGllcxINCgVsZWFzdBgBIAEoDRIMCgRtb3N0GAIgASgNEiwKCWxhc3RfY2FsbBgDIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiL2AgoHQmFycmllchIMCgRwYXRoGAEgASgJEiUKBHBsYW4YAiABKAsyFy5xdW9yYXRlLnYxLkJhcnJpZXJQbGFuEhIKCmdlbmVyYXRpb24YAyABKAQSDgoGaW5zaWRlGAQgASgIEhsKE2Fycml2ZWRfc2Vzc2lvbl9pZHMYBSADKAkSGwoTbGVhdmluZ19zZXNzaW9uX2lkcxgGIAMoCRIPCgdtaXNzaW5nGAcgASgNEhUKDW1pc3Npbmdfbm9kZXMYCCADKAkSGwoTbWlzc2luZ19zZXNzaW9uX2lkcxgJIAMoCRIoCgRwYXN0GAogAygLMhoucXVvcmF0ZS52MS5QYXN0R2VuZXJhdGlvbhIMCgRvcGVuGAsgASgIEhUKDWFycml2ZWRfY291bnQYDCABKA0SFQoNbGVhdmluZ19jb3VudBgNIAEoDRItCgZhYnNlbnQYDiADKAsyHS5xdW9yYXRlLnYxLkFic2VudFBhcnRpY2lwYW50ItYBCg1CYXJyaWVyUmVzdWx0EiAKBXRva2VuGAEgASgLMhEucXVvcmF0ZS52MS5Ub2tlbhIRCgRyYW5rGAIgASgNSACIAQESDAoEc2l6ZRgDIAEoDRI0CgxwYXJ0aWNpcGFudHMYBCADKAsyHi5xdW9yYXRlLnYxLkJhcnJpZXJQYXJ0aWNpcGFudBItCgZhYnNlbnQYBSADKAsyHS5xdW9yYXRlLnYxLkFic2VudFBhcnRpY2lwYW50EhQKDGFic2VudF90b3RhbBgGIAEoDUIHCgVfcmFuayJYChJCYXJyaWVyUGFydGljaXBhbnQSDAoEbmFtZRgBIAEoCRISCgpzZXNzaW9uX2lkGAIgASgJEhEKCW5vZGVfbmFtZRgDIAEoCRINCgV2YWx1ZRgEIAEoDCJzChFBYnNlbnRQYXJ0aWNpcGFudBIMCgRuYW1lGAEgASgJEhIKCnNlc3Npb25faWQYAiABKAkSEQoJbm9kZV9uYW1lGAMgASgJEikKBnJlYXNvbhgEIAEoDjIZLnF1b3JhdGUudjEuQWJzZW5jZVJlYXNvbiJ1Cg5QYXN0R2VuZXJhdGlvbhISCgpnZW5lcmF0aW9uGAEgASgEEhAKCHJlbGVhc2VkGAIgASgIEg4KBmJyb2tlbhgDIAEoCRItCgZhYnNlbnQYBCADKAsyHS5xdW9yYXRlLnYxLkFic2VudFBhcnRpY2lwYW50IsIBChNFbnRlckJhcnJpZXJSZXF1ZXN0Eg8KB3Nlc3Npb24YASABKAkSDAoEcGF0aBgCIAEoCRIlCgRwbGFuGAMgASgLMhcucXVvcmF0ZS52MS5CYXJyaWVyUGxhbhISCgpyZXF1ZXN0X2lkGAQgASgJEhMKC3BhcnRpY2lwYW50GAUgASgJEhIKCmdlbmVyYXRpb24YBiABKAQSDQoFdmFsdWUYByABKAwSGQoRd2l0aF9wYXJ0aWNpcGFudHMYCCABKAgigQEKFEVudGVyQmFycmllclJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISEgoKZ2VuZXJhdGlvbhgCIAEoBBIpCgZyZXN1bHQYAyABKAsyGS5xdW9yYXRlLnYxLkJhcnJpZXJSZXN1bHQiXQoTQXdhaXRCYXJyaWVyUmVxdWVzdBIuCgVlbnRlchgBIAEoCzIfLnF1b3JhdGUudjEuRW50ZXJCYXJyaWVyUmVxdWVzdBIWCg5yZXF1aXJlX3F1b3J1bRgPIAEoCCKkAQoUQXdhaXRCYXJyaWVyUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchIoCghib29rbWFyaxgCIAEoCzIULnF1b3JhdGUudjEuQm9va21hcmtIABIrCgZwYXNzZWQYAyABKAsyGS5xdW9yYXRlLnYxLkJhcnJpZXJQYXNzZWRIAEIJCgdtZXNzYWdlIk4KDUJhcnJpZXJQYXNzZWQSEgoKZ2VuZXJhdGlvbhgBIAEoBBIpCgZyZXN1bHQYAiABKAsyGS5xdW9yYXRlLnYxLkJhcnJpZXJSZXN1bHQiSAoTTGVhdmVCYXJyaWVyUmVxdWVzdBIPCgdzZXNzaW9uGAEgASgJEgwKBHBhdGgYAiABKAkSEgoKcmVxdWVzdF9pZBgDIAEoCSKFAQoUTGVhdmVCYXJyaWVyUmVzcG9uc2USKgoGaGVhZGVyGAEgASgLMhoucXVvcmF0ZS52MS5SZXNwb25zZUhlYWRlchISCgpnZW5lcmF0aW9uGAIgASgEEi0KBmFic2VudBgDIAMoCzIdLnF1b3JhdGUudjEuQWJzZW50UGFydGljaXBhbnQiZwoRR2V0QmFycmllclJlcXVlc3QSDAoEcGF0aBgBIAEoCRIsCgtjb25zaXN0ZW5jeRgCIAEoDjIXLnF1b3JhdGUudjEuQ29uc2lzdGVuY3kSFgoOcmVxdWlyZV9xdW9ydW0YDyABKAgiZgoSR2V0QmFycmllclJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISJAoHYmFycmllchgCIAEoCzITLnF1b3JhdGUudjEuQmFycmllciKSAQoTTGlzdEJhcnJpZXJzUmVxdWVzdBIOCgZwcmVmaXgYASABKAkSEQoJcGFnZV9zaXplGAIgASgNEhIKCnBhZ2VfdG9rZW4YAyABKAkSLAoLY29uc2lzdGVuY3kYBCABKA4yFy5xdW9yYXRlLnYxLkNvbnNpc3RlbmN5EhYKDnJlcXVpcmVfcXVvcnVtGA8gASgIIoIBChRMaXN0QmFycmllcnNSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEiUKCGJhcnJpZXJzGAIgAygLMhMucXVvcmF0ZS52MS5CYXJyaWVyEhcKD25leHRfcGFnZV90b2tlbhgDIAEoCSI7ChNXYXRjaEJhcnJpZXJSZXF1ZXN0EgwKBHBhdGgYASABKAkSFgoOcmVxdWlyZV9xdW9ydW0YDyABKAgizAEKFFdhdGNoQmFycmllclJlc3BvbnNlEioKBmhlYWRlchgBIAEoCzIaLnF1b3JhdGUudjEuUmVzcG9uc2VIZWFkZXISJgoHYmFycmllchgCIAEoCzITLnF1b3JhdGUudjEuQmFycmllckgAEisKCm5vX2JhcnJpZXIYAyABKAsyFS5xdW9yYXRlLnYxLk5vQmFycmllckgAEigKCGJvb2ttYXJrGAQgASgLMhQucXVvcmF0ZS52MS5Cb29rbWFya0gAQgkKB21lc3NhZ2UiCwoJTm9CYXJyaWVyIogBChNBYm9ydEJhcnJpZXJSZXF1ZXN0Eg8KB3Nlc3Npb24YASABKAkSDAoEcGF0aBgCIAEoCRIOCgZyZWFzb24YAyABKAkSEgoKcmVxdWVzdF9pZBgEIAEoCRIuCgtyZXF1ZXN0X2FnZRgOIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiJWChRBYm9ydEJhcnJpZXJSZXNwb25zZRIqCgZoZWFkZXIYASABKAsyGi5xdW9yYXRlLnYxLlJlc3BvbnNlSGVhZGVyEhIKCmdlbmVyYXRpb24YAiABKAQqhwEKD0RlcGFydHVyZVBvbGljeRIgChxERVBBUlRVUkVfUE9MSUNZX1VOU1BFQ0lGSUVEEAASGgoWREVQQVJUVVJFX1BPTElDWV9BQk9SVBABEhkKFURFUEFSVFVSRV9QT0xJQ1lfV0FJVBACEhsKF0RFUEFSVFVSRV9QT0xJQ1lfU0hSSU5LEAMqlgEKDUFic2VuY2VSZWFzb24SHgoaQUJTRU5DRV9SRUFTT05fVU5TUEVDSUZJRUQQABIXChNBQlNFTkNFX1JFQVNPTl9MQVRFEAESFwoTQUJTRU5DRV9SRUFTT05fRElFRBACEhcKE0FCU0VOQ0VfUkVBU09OX0xFRlQQAxIaChZBQlNFTkNFX1JFQVNPTl9BQk9SVEVEEAQy/QQKDkJhcnJpZXJTZXJ2aWNlElcKDEVudGVyQmFycmllchIfLnF1b3JhdGUudjEuRW50ZXJCYXJyaWVyUmVxdWVzdBogLnF1b3JhdGUudjEuRW50ZXJCYXJyaWVyUmVzcG9uc2UiBOjgGAQSWQoMQXdhaXRCYXJyaWVyEh8ucXVvcmF0ZS52MS5Bd2FpdEJhcnJpZXJSZXF1ZXN0GiAucXVvcmF0ZS52MS5Bd2FpdEJhcnJpZXJSZXNwb25zZSIE6OAYBDABElcKDExlYXZlQmFycmllchIfLnF1b3JhdGUudjEuTGVhdmVCYXJyaWVyUmVxdWVzdBogLnF1b3JhdGUudjEuTGVhdmVCYXJyaWVyUmVzcG9uc2UiBOjgGAISUQoKR2V0QmFycmllchIdLnF1b3JhdGUudjEuR2V0QmFycmllclJlcXVlc3QaHi5xdW9yYXRlLnYxLkdldEJhcnJpZXJSZXNwb25zZSIE6OAYAxJXCgxMaXN0QmFycmllcnMSHy5xdW9yYXRlLnYxLkxpc3RCYXJyaWVyc1JlcXVlc3QaIC5xdW9yYXRlLnYxLkxpc3RCYXJyaWVyc1Jlc3BvbnNlIgTo4BgDElkKDFdhdGNoQmFycmllchIfLnF1b3JhdGUudjEuV2F0Y2hCYXJyaWVyUmVxdWVzdBogLnF1b3JhdGUudjEuV2F0Y2hCYXJyaWVyUmVzcG9uc2UiBOjgGAMwARJXCgxBYm9ydEJhcnJpZXISHy5xdW9yYXRlLnYxLkFib3J0QmFycmllclJlcXVlc3QaIC5xdW9yYXRlLnYxLkFib3J0QmFycmllclJlc3BvbnNlIgTo4BgEQn8KDWlvLnF1b3JhdGUudjFCDEJhcnJpZXJQcm90b1ABWjBnaXRodWIuY29tL3F1b3JhdGUvcXVvcmF0ZS9zZGstYmluZGluZ3MvZ28vdjE7djGiAgNRUlSqAgpRdW9yYXRlLlYxygIKUXVvcmF0ZVxWMeoCC1F1b3JhdGU6OlYxYgZwcm90bzM", [file_google_protobuf_duration, file_quorate_v1_common, file_quorate_v1_membership, file_quorate_v1_name, file_quorate_v1_rights]);
 
 /**
  * Settings of a barrier. All participants must give the same settings.
@@ -36,7 +36,7 @@ export type BarrierPlan = Message<"quorate.v1.BarrierPlan"> & {
    */
   parties: {
     /**
-     * This number of sessions, 1 or more.
+     * This number of participants, 1 or more. Further ones wait for the next generation.
      *
      * @generated from field: uint32 count = 1;
      */
@@ -45,7 +45,7 @@ export type BarrierPlan = Message<"quorate.v1.BarrierPlan"> & {
   } | {
     /**
      * One session through each member that has these labels. The members are those of the view when the first
-     * participant arrives.
+     * participant arrives. Labels that no member has are refused.
      *
      * @generated from field: quorate.v1.MemberParties members = 2;
      */
@@ -59,6 +59,14 @@ export type BarrierPlan = Message<"quorate.v1.BarrierPlan"> & {
      */
     value: GroupParties;
     case: "group";
+  } | {
+    /**
+     * A number of sessions that may change from generation to generation.
+     *
+     * @generated from field: quorate.v1.RendezvousParties rendezvous = 8;
+     */
+    value: RendezvousParties;
+    case: "rendezvous";
   } | { case: undefined; value?: undefined };
 
   /**
@@ -69,14 +77,15 @@ export type BarrierPlan = Message<"quorate.v1.BarrierPlan"> & {
   isDouble: boolean;
 
   /**
-   * Policy for a participant that leaves before all have arrived.
+   * Policy for a participant whose session ends while it waits, or while it is inside. A rendezvous ignores it, and goes on.
    *
    * @generated from field: quorate.v1.DeparturePolicy departure = 5;
    */
   departure: DeparturePolicy;
 
   /**
-   * Maximum duration of a generation, from the first arrival to the last; unlimited if unset.
+   * Maximum duration of a generation, from the first arrival to the last; unlimited if unset. After it, the generation is
+   * broken, unless it is a rendezvous that can go on without the late.
    *
    * @generated from field: google.protobuf.Duration deadline = 6;
    */
@@ -133,7 +142,7 @@ export type GroupParties = Message<"quorate.v1.GroupParties"> & {
   name: string;
 
   /**
-   * Minimum number of sessions in the group.
+   * Minimum number of participants, with every departure policy.
    *
    * @generated from field: uint32 least = 2;
    */
@@ -146,6 +155,43 @@ export type GroupParties = Message<"quorate.v1.GroupParties"> & {
  */
 export const GroupPartiesSchema: GenMessage<GroupParties> = /*@__PURE__*/
   messageDesc(file_quorate_v1_barrier, 2);
+
+/**
+ * A rendezvous. Each generation waits for the participants of the last one whose sessions live, and takes in newcomers.
+ * At the deadline of the plan it goes on without the late, if `least` and more than half of those participants are there.
+ *
+ * @generated from message quorate.v1.RendezvousParties
+ */
+export type RendezvousParties = Message<"quorate.v1.RendezvousParties"> & {
+  /**
+   * Minimum number of participants, 1 or more.
+   *
+   * @generated from field: uint32 least = 1;
+   */
+  least: number;
+
+  /**
+   * Maximum number of participants, at least `least`. Further ones wait as spares until a place is free.
+   *
+   * @generated from field: uint32 most = 2;
+   */
+  most: number;
+
+  /**
+   * Time to wait for further arrivals, from the moment when `least` are there; none if unset. It applies to the first
+   * generation, and after the loss of a participant.
+   *
+   * @generated from field: google.protobuf.Duration last_call = 3;
+   */
+  lastCall?: Duration | undefined;
+};
+
+/**
+ * Describes the message quorate.v1.RendezvousParties.
+ * Use `create(RendezvousPartiesSchema)` to create a new message.
+ */
+export const RendezvousPartiesSchema: GenMessage<RendezvousParties> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_barrier, 3);
 
 /**
  * State of a barrier.
@@ -243,6 +289,13 @@ export type Barrier = Message<"quorate.v1.Barrier"> & {
    * @generated from field: uint32 leaving_count = 13;
    */
   leavingCount: number;
+
+  /**
+   * Participants that are known to be missing, with the reasons: at most 1,000.
+   *
+   * @generated from field: repeated quorate.v1.AbsentParticipant absent = 14;
+   */
+  absent: AbsentParticipant[];
 };
 
 /**
@@ -250,7 +303,149 @@ export type Barrier = Message<"quorate.v1.Barrier"> & {
  * Use `create(BarrierSchema)` to create a new message.
  */
 export const BarrierSchema: GenMessage<Barrier> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 3);
+  messageDesc(file_quorate_v1_barrier, 4);
+
+/**
+ * Result of a generation that was passed. Only `rank` differs among its participants.
+ *
+ * @generated from message quorate.v1.BarrierResult
+ */
+export type BarrierResult = Message<"quorate.v1.BarrierResult"> & {
+  /**
+   * Fencing token: higher than that of every earlier generation, also after a restart of all agents.
+   *
+   * @generated from field: quorate.v1.Token token = 1;
+   */
+  token?: Token | undefined;
+
+  /**
+   * Rank of the caller, from 0 to `size` - 1. A participant of the previous generation keeps its rank if that is below
+   * `size`. Unset if the caller was no participant, as at a barrier that was open already.
+   *
+   * @generated from field: optional uint32 rank = 2;
+   */
+  rank?: number | undefined;
+
+  /**
+   * Number of participants.
+   *
+   * @generated from field: uint32 size = 3;
+   */
+  size: number;
+
+  /**
+   * The participants in the order of their ranks; empty without `with_participants`.
+   *
+   * @generated from field: repeated quorate.v1.BarrierParticipant participants = 4;
+   */
+  participants: BarrierParticipant[];
+
+  /**
+   * Those that were expected, or took part in the previous generation, and are not in this one: at most 16, or 1,000
+   * with `with_participants`.
+   *
+   * @generated from field: repeated quorate.v1.AbsentParticipant absent = 5;
+   */
+  absent: AbsentParticipant[];
+
+  /**
+   * Number of such participants.
+   *
+   * @generated from field: uint32 absent_total = 6;
+   */
+  absentTotal: number;
+};
+
+/**
+ * Describes the message quorate.v1.BarrierResult.
+ * Use `create(BarrierResultSchema)` to create a new message.
+ */
+export const BarrierResultSchema: GenMessage<BarrierResult> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_barrier, 5);
+
+/**
+ * A participant of a generation.
+ *
+ * @generated from message quorate.v1.BarrierParticipant
+ */
+export type BarrierParticipant = Message<"quorate.v1.BarrierParticipant"> & {
+  /**
+   * Name that it gave as `participant`; empty for none.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * Public id of its session.
+   *
+   * @generated from field: string session_id = 2;
+   */
+  sessionId: string;
+
+  /**
+   * Name of the node through which it arrived.
+   *
+   * @generated from field: string node_name = 3;
+   */
+  nodeName: string;
+
+  /**
+   * Value that it gave.
+   *
+   * @generated from field: bytes value = 4;
+   */
+  value: Uint8Array;
+};
+
+/**
+ * Describes the message quorate.v1.BarrierParticipant.
+ * Use `create(BarrierParticipantSchema)` to create a new message.
+ */
+export const BarrierParticipantSchema: GenMessage<BarrierParticipant> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_barrier, 6);
+
+/**
+ * A participant that is missing. Each text is empty if it is unknown.
+ *
+ * @generated from message quorate.v1.AbsentParticipant
+ */
+export type AbsentParticipant = Message<"quorate.v1.AbsentParticipant"> & {
+  /**
+   * Name that it gave as `participant`.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * Public id of its session.
+   *
+   * @generated from field: string session_id = 2;
+   */
+  sessionId: string;
+
+  /**
+   * Name of its node.
+   *
+   * @generated from field: string node_name = 3;
+   */
+  nodeName: string;
+
+  /**
+   * Why it is missing.
+   *
+   * @generated from field: quorate.v1.AbsenceReason reason = 4;
+   */
+  reason: AbsenceReason;
+};
+
+/**
+ * Describes the message quorate.v1.AbsentParticipant.
+ * Use `create(AbsentParticipantSchema)` to create a new message.
+ */
+export const AbsentParticipantSchema: GenMessage<AbsentParticipant> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_barrier, 7);
 
 /**
  * Result of a past generation.
@@ -278,6 +473,13 @@ export type PastGeneration = Message<"quorate.v1.PastGeneration"> & {
    * @generated from field: string broken = 3;
    */
   broken: string;
+
+  /**
+   * For a generation that was broken: the first 16 participants that were missing.
+   *
+   * @generated from field: repeated quorate.v1.AbsentParticipant absent = 4;
+   */
+  absent: AbsentParticipant[];
 };
 
 /**
@@ -285,7 +487,7 @@ export type PastGeneration = Message<"quorate.v1.PastGeneration"> & {
  * Use `create(PastGenerationSchema)` to create a new message.
  */
 export const PastGenerationSchema: GenMessage<PastGeneration> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 4);
+  messageDesc(file_quorate_v1_barrier, 8);
 
 /**
  * Request message for EnterBarrier.
@@ -316,7 +518,8 @@ export type EnterBarrierRequest = Message<"quorate.v1.EnterBarrierRequest"> & {
 
   /**
    * Idempotency key: at most 128 bytes. Retry with the same key. Without a key, a retry may enter the next generation
-   * if all participants have arrived in the meantime.
+   * if all participants have arrived in the meantime. Without a session and a name, the key identifies the caller: use
+   * one that no other call uses, such as a UUID.
    *
    * @generated from field: string request_id = 4;
    */
@@ -333,11 +536,25 @@ export type EnterBarrierRequest = Message<"quorate.v1.EnterBarrierRequest"> & {
 
   /**
    * Generation to pass: one more than the last generation that the caller passed. If that generation has already been
-   * released, the call returns at once. 0 means the current generation.
+   * released, the call returns at once. If it was broken, it is tried again. 0 means the current generation.
    *
    * @generated from field: uint64 generation = 6;
    */
   generation: bigint;
+
+  /**
+   * Data for the other participants: at most 64 KiB, and 1 MiB for all that wait.
+   *
+   * @generated from field: bytes value = 7;
+   */
+  value: Uint8Array;
+
+  /**
+   * True to get all participants and their values in the result.
+   *
+   * @generated from field: bool with_participants = 8;
+   */
+  withParticipants: boolean;
 };
 
 /**
@@ -345,7 +562,7 @@ export type EnterBarrierRequest = Message<"quorate.v1.EnterBarrierRequest"> & {
  * Use `create(EnterBarrierRequestSchema)` to create a new message.
  */
 export const EnterBarrierRequestSchema: GenMessage<EnterBarrierRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 5);
+  messageDesc(file_quorate_v1_barrier, 9);
 
 /**
  * Response message for EnterBarrier.
@@ -366,6 +583,13 @@ export type EnterBarrierResponse = Message<"quorate.v1.EnterBarrierResponse"> & 
    * @generated from field: uint64 generation = 2;
    */
   generation: bigint;
+
+  /**
+   * Result of the generation. It may be unset while a member runs 0.4.0, and for a generation that passed long ago.
+   *
+   * @generated from field: quorate.v1.BarrierResult result = 3;
+   */
+  result?: BarrierResult | undefined;
 };
 
 /**
@@ -373,7 +597,7 @@ export type EnterBarrierResponse = Message<"quorate.v1.EnterBarrierResponse"> & 
  * Use `create(EnterBarrierResponseSchema)` to create a new message.
  */
 export const EnterBarrierResponseSchema: GenMessage<EnterBarrierResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 6);
+  messageDesc(file_quorate_v1_barrier, 10);
 
 /**
  * Request message for AwaitBarrier.
@@ -401,7 +625,7 @@ export type AwaitBarrierRequest = Message<"quorate.v1.AwaitBarrierRequest"> & {
  * Use `create(AwaitBarrierRequestSchema)` to create a new message.
  */
 export const AwaitBarrierRequestSchema: GenMessage<AwaitBarrierRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 7);
+  messageDesc(file_quorate_v1_barrier, 11);
 
 /**
  * One message of the AwaitBarrier stream.
@@ -445,7 +669,7 @@ export type AwaitBarrierResponse = Message<"quorate.v1.AwaitBarrierResponse"> & 
  * Use `create(AwaitBarrierResponseSchema)` to create a new message.
  */
 export const AwaitBarrierResponseSchema: GenMessage<AwaitBarrierResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 8);
+  messageDesc(file_quorate_v1_barrier, 12);
 
 /**
  * All participants have arrived at a barrier.
@@ -459,6 +683,13 @@ export type BarrierPassed = Message<"quorate.v1.BarrierPassed"> & {
    * @generated from field: uint64 generation = 1;
    */
   generation: bigint;
+
+  /**
+   * Result of the generation, as in EnterBarrierResponse.
+   *
+   * @generated from field: quorate.v1.BarrierResult result = 2;
+   */
+  result?: BarrierResult | undefined;
 };
 
 /**
@@ -466,7 +697,7 @@ export type BarrierPassed = Message<"quorate.v1.BarrierPassed"> & {
  * Use `create(BarrierPassedSchema)` to create a new message.
  */
 export const BarrierPassedSchema: GenMessage<BarrierPassed> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 9);
+  messageDesc(file_quorate_v1_barrier, 13);
 
 /**
  * Request message for LeaveBarrier.
@@ -501,7 +732,7 @@ export type LeaveBarrierRequest = Message<"quorate.v1.LeaveBarrierRequest"> & {
  * Use `create(LeaveBarrierRequestSchema)` to create a new message.
  */
 export const LeaveBarrierRequestSchema: GenMessage<LeaveBarrierRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 10);
+  messageDesc(file_quorate_v1_barrier, 14);
 
 /**
  * Response message for LeaveBarrier.
@@ -522,6 +753,13 @@ export type LeaveBarrierResponse = Message<"quorate.v1.LeaveBarrierResponse"> & 
    * @generated from field: uint64 generation = 2;
    */
   generation: bigint;
+
+  /**
+   * The first 16 participants whose sessions ended inside. For a caller that gave up its place: those that were missing.
+   *
+   * @generated from field: repeated quorate.v1.AbsentParticipant absent = 3;
+   */
+  absent: AbsentParticipant[];
 };
 
 /**
@@ -529,7 +767,7 @@ export type LeaveBarrierResponse = Message<"quorate.v1.LeaveBarrierResponse"> & 
  * Use `create(LeaveBarrierResponseSchema)` to create a new message.
  */
 export const LeaveBarrierResponseSchema: GenMessage<LeaveBarrierResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 11);
+  messageDesc(file_quorate_v1_barrier, 15);
 
 /**
  * Request message for GetBarrier.
@@ -564,7 +802,7 @@ export type GetBarrierRequest = Message<"quorate.v1.GetBarrierRequest"> & {
  * Use `create(GetBarrierRequestSchema)` to create a new message.
  */
 export const GetBarrierRequestSchema: GenMessage<GetBarrierRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 12);
+  messageDesc(file_quorate_v1_barrier, 16);
 
 /**
  * Response message for GetBarrier.
@@ -592,7 +830,7 @@ export type GetBarrierResponse = Message<"quorate.v1.GetBarrierResponse"> & {
  * Use `create(GetBarrierResponseSchema)` to create a new message.
  */
 export const GetBarrierResponseSchema: GenMessage<GetBarrierResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 13);
+  messageDesc(file_quorate_v1_barrier, 17);
 
 /**
  * Request message for ListBarriers.
@@ -641,7 +879,7 @@ export type ListBarriersRequest = Message<"quorate.v1.ListBarriersRequest"> & {
  * Use `create(ListBarriersRequestSchema)` to create a new message.
  */
 export const ListBarriersRequestSchema: GenMessage<ListBarriersRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 14);
+  messageDesc(file_quorate_v1_barrier, 18);
 
 /**
  * Response message for ListBarriers.
@@ -676,7 +914,7 @@ export type ListBarriersResponse = Message<"quorate.v1.ListBarriersResponse"> & 
  * Use `create(ListBarriersResponseSchema)` to create a new message.
  */
 export const ListBarriersResponseSchema: GenMessage<ListBarriersResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 15);
+  messageDesc(file_quorate_v1_barrier, 19);
 
 /**
  * Request message for WatchBarrier.
@@ -705,7 +943,7 @@ export type WatchBarrierRequest = Message<"quorate.v1.WatchBarrierRequest"> & {
  * Use `create(WatchBarrierRequestSchema)` to create a new message.
  */
 export const WatchBarrierRequestSchema: GenMessage<WatchBarrierRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 16);
+  messageDesc(file_quorate_v1_barrier, 20);
 
 /**
  * One message of the WatchBarrier stream.
@@ -757,7 +995,7 @@ export type WatchBarrierResponse = Message<"quorate.v1.WatchBarrierResponse"> & 
  * Use `create(WatchBarrierResponseSchema)` to create a new message.
  */
 export const WatchBarrierResponseSchema: GenMessage<WatchBarrierResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 17);
+  messageDesc(file_quorate_v1_barrier, 21);
 
 /**
  * The barrier is empty: no session has entered it.
@@ -772,7 +1010,7 @@ export type NoBarrier = Message<"quorate.v1.NoBarrier"> & {
  * Use `create(NoBarrierSchema)` to create a new message.
  */
 export const NoBarrierSchema: GenMessage<NoBarrier> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 18);
+  messageDesc(file_quorate_v1_barrier, 22);
 
 /**
  * Request message for AbortBarrier.
@@ -822,7 +1060,7 @@ export type AbortBarrierRequest = Message<"quorate.v1.AbortBarrierRequest"> & {
  * Use `create(AbortBarrierRequestSchema)` to create a new message.
  */
 export const AbortBarrierRequestSchema: GenMessage<AbortBarrierRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 19);
+  messageDesc(file_quorate_v1_barrier, 23);
 
 /**
  * Response message for AbortBarrier.
@@ -850,10 +1088,10 @@ export type AbortBarrierResponse = Message<"quorate.v1.AbortBarrierResponse"> & 
  * Use `create(AbortBarrierResponseSchema)` to create a new message.
  */
 export const AbortBarrierResponseSchema: GenMessage<AbortBarrierResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_barrier, 20);
+  messageDesc(file_quorate_v1_barrier, 24);
 
 /**
- * Policy for a participant that leaves before all have arrived.
+ * Policy for a participant whose session ends while it waits, or while it is inside a double barrier.
  *
  * @generated from enum quorate.v1.DeparturePolicy
  */
@@ -866,21 +1104,21 @@ export enum DeparturePolicy {
   UNSPECIFIED = 0,
 
   /**
-   * The generation is broken, and nobody passes.
+   * The generation is broken: nobody passes, or nobody leaves without an error.
    *
    * @generated from enum value: DEPARTURE_POLICY_ABORT = 1;
    */
   ABORT = 1,
 
   /**
-   * The barrier waits for another participant in its place.
+   * The barrier waits for another participant in its place. One that was inside counts as having left.
    *
    * @generated from enum value: DEPARTURE_POLICY_WAIT = 2;
    */
   WAIT = 2,
 
   /**
-   * The barrier waits for one participant fewer.
+   * The barrier waits for one participant fewer. One that was inside counts as having left.
    *
    * @generated from enum value: DEPARTURE_POLICY_SHRINK = 3;
    */
@@ -894,9 +1132,57 @@ export const DeparturePolicySchema: GenEnum<DeparturePolicy> = /*@__PURE__*/
   enumDesc(file_quorate_v1_barrier, 0);
 
 /**
+ * Reason why a participant is missing.
+ *
+ * @generated from enum quorate.v1.AbsenceReason
+ */
+export enum AbsenceReason {
+  /**
+   * Never sent.
+   *
+   * @generated from enum value: ABSENCE_REASON_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * It has not arrived, or has not asked to leave.
+   *
+   * @generated from enum value: ABSENCE_REASON_LATE = 1;
+   */
+  LATE = 1,
+
+  /**
+   * Its session expired or was ended by an operator, or its node left the view.
+   *
+   * @generated from enum value: ABSENCE_REASON_DIED = 2;
+   */
+  DIED = 2,
+
+  /**
+   * It closed its session, or ended its call.
+   *
+   * @generated from enum value: ABSENCE_REASON_LEFT = 3;
+   */
+  LEFT = 3,
+
+  /**
+   * It aborted the generation.
+   *
+   * @generated from enum value: ABSENCE_REASON_ABORTED = 4;
+   */
+  ABORTED = 4,
+}
+
+/**
+ * Describes the enum quorate.v1.AbsenceReason.
+ */
+export const AbsenceReasonSchema: GenEnum<AbsenceReason> = /*@__PURE__*/
+  enumDesc(file_quorate_v1_barrier, 1);
+
+/**
  * Barriers, which a set of participants passes together or not at all. A barrier can be used again and again: each use
- * is a generation, with a rising number. A double barrier also makes its participants wait for each other when they
- * leave.
+ * is a generation. All participants of a generation get the same result. A double barrier also makes its participants
+ * wait for each other when they leave.
  *
  * @generated from service quorate.v1.BarrierService
  */
@@ -907,10 +1193,14 @@ export const BarrierService: GenService<{
    *
    * A session then keeps its place. Repeat the call with the same `request_id` to continue to wait; if all participants
    * have arrived in the meantime, it returns the same response. Without a session, the agent opens one for the call: if
-   * the call ends before all participants have arrived, the place is lost.
+   * the call ends before all participants have arrived, the place is lost. If the agent ends, repeat the call at another
+   * one with the same `request_id` or `participant`, and it takes the place over.
    *
-   * Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, or a participant left),
-   * BARRIER_MISMATCH, LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
+   * A participant that missed the end of a generation gets BARRIER_BROKEN from its next call, once.
+   *
+   * Errors: BAD_REQUEST, the SESSION reasons, BARRIER_BROKEN (aborted, deadline passed, a participant left, or the others
+   * went on), BARRIER_MISMATCH, BARRIER_NOT_THERE (another session took the place), CLUSTER_STATE (a member is too old
+   * for results), LIMIT_REACHED, NOT_SERVED, OUTCOME_UNKNOWN, STOPPING.
    *
    * @generated from rpc quorate.v1.BarrierService.EnterBarrier
    */
@@ -933,10 +1223,10 @@ export const BarrierService: GenService<{
     output: typeof AwaitBarrierResponseSchema;
   },
   /**
-   * Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier or their sessions have
-   * ended, or until the call is cancelled or reaches its deadline. Repeat the call with the same `request_id` to
-   * continue to wait. If the session is still waiting to enter the barrier, it gives up its place, and the call returns
-   * at once.
+   * Leaves a double barrier. Blocks until all participants inside it have called LeaveBarrier, or until the call is
+   * cancelled or reaches its deadline. Repeat the call with the same `request_id` to continue to wait. The call fails if
+   * a participant aborts. If a session ends inside, the departure policy decides. If the session is still waiting to
+   * enter the barrier, it gives up its place, and the call returns at once.
    *
    * Errors: BAD_REQUEST, SESSION_REQUIRED and the other SESSION reasons, BARRIER_BROKEN, BARRIER_NOT_THERE, NOT_SERVED,
    * OUTCOME_UNKNOWN, STOPPING.
@@ -986,8 +1276,8 @@ export const BarrierService: GenService<{
     output: typeof WatchBarrierResponseSchema;
   },
   /**
-   * Breaks the current generation: nobody passes, and all waiting calls fail with the given reason. Only a participant
-   * may do this.
+   * Breaks the current generation: nobody passes, and all participants get the given reason. Only a session that waits,
+   * is inside, or passed the last generation may do this.
    *
    * The call also closes a barrier that stays open, and any session may do that. Sessions that enter later wait again.
    * Safe to retry with a `request_id`.

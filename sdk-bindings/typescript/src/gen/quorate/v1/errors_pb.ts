@@ -236,22 +236,23 @@ export enum ErrorReason {
 
   /**
    * FAILED_PRECONDITION: the barrier exists with different settings, or waits for a group to which the session does not
-   * belong. Nothing was changed.
+   * belong; or the session waits there with another name or value, or is still inside. Nothing was changed.
    *
    * @generated from enum value: ERROR_REASON_BARRIER_MISMATCH = 27;
    */
   BARRIER_MISMATCH = 27,
 
   /**
-   * NOT_FOUND: the barrier is empty, or this session has not joined it.
+   * NOT_FOUND: the barrier is empty, this session has not entered it, or another session has taken over its participant.
    *
    * @generated from enum value: ERROR_REASON_BARRIER_NOT_THERE = 28;
    */
   BARRIER_NOT_THERE = 28,
 
   /**
-   * ABORTED: this generation of the barrier was broken, and nobody passed. The metadata "generation" has its number,
-   * and "why" the reason: "aborted", "overdue", "departed" or "forgotten".
+   * ABORTED: this generation of the barrier was broken, or went on without the caller. The metadata "generation" has
+   * its number, and "why" the reason: "aborted", "overdue", "departed", "late" or "forgotten". "participant" names who
+   * aborted or ended, and "missing" is a JSON array of the first 8 that were missing.
    *
    * @generated from enum value: ERROR_REASON_BARRIER_BROKEN = 29;
    */
