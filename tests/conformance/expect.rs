@@ -26,6 +26,9 @@ pub fn is_match(expected: &Value, actual: &Value) -> bool {
         (Value::String(keyword), actual) if keyword == "any" => !actual.is_null(),
         (Value::Object(rule), actual) if rule.len() == 1 => match rule.iter().next() {
             Some((keyword, bound)) if keyword == "above" => is_above(actual, bound),
+            Some((keyword, Value::String(part))) if keyword == "has" => {
+                actual.as_str().is_some_and(|text| text.contains(part))
+            }
             Some((keyword, bound)) if keyword == "not" => !is_match(bound, actual),
             Some((keyword, bound)) if keyword == "least" => is_above(actual, bound) || actual == bound,
             _ => has_fields(rule, actual),

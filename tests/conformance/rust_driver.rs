@@ -1,7 +1,9 @@
 //! Conformance driver of the Rust SDK. See `README.md` beside this file for its requests and responses.
 
+mod rust_barriers;
 mod rust_caches;
 mod rust_participation;
+mod rust_quorum;
 mod rust_values;
 
 use std::{
@@ -23,7 +25,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::{rust_caches::Caches, rust_participation::Participations};
+use crate::{rust_caches::Caches, rust_participation::Participations, rust_quorum::Quorums};
 
 type Args = Map<String, Value>;
 type LockKey = (String, String);
@@ -56,6 +58,7 @@ struct Driver {
     /// Whether each watch was stale when it was last read.
     stale: Mutex<BTreeMap<String, bool>>,
     caches: Caches,
+    quorums: Quorums,
     participations: Participations,
 }
 
@@ -103,6 +106,8 @@ impl Driver {
             "grant_lease" | "renew_lease" | "lease" | "revoke_lease" => {
                 rust_values::lease(&self.client(args)?, args).await
             }
+            "await_quorum" => self.quorums.open(&self.client(args)?, args).await,
+            "has_quorum" | "quorum_lost" | "close_quorum" => self.quorums.step(args).await,
             "open_cache" => self.caches.open(&self.client(args)?, args).await,
             "cached" | "close_cache" => self.caches.step(args),
             "end_session" | "end_reservation" => self.operator_step(args).await,
@@ -285,18 +290,9 @@ impl Driver {
                 json!({"token": token(response.token), "revision": response.modified_revision})
             }
             "unbind" => session.unbind(&path).await.map(|_| json!({}))?,
-            "enter" => {
-                let request = v1::EnterBarrierRequest {
-                    path,
-                    plan: Some(barrier_plan(args)),
-                    participant: text(args, "participant"),
-                    generation: number(args, "generation").unwrap_or_default(),
-                    ..<_>::default()
-                };
-                let entered = with_timeout(args, session.enter_barrier_with(request)).await?;
-                json!({"generation": entered.generation})
+            op @ ("enter" | "meet" | "leave" | "leave_with_result") => {
+                rust_barriers::run(op, args, &session, path).await?
             }
-            "leave" => json!({"generation": with_timeout(args, session.leave_barrier(&path)).await?.generation}),
             "abort" => {
                 json!({"generation": session.abort_barrier(&path, &text(args, "reason")).await?.generation})
             }
@@ -446,22 +442,6 @@ fn binding_json(binding: &v1::Binding) -> Value {
     let value = (binding.value.len() <= 256).then(|| String::from_utf8_lossy(&binding.value).into_owned());
     let (path, size, revision) = (&binding.path, binding.value.len(), binding.modified_revision);
     json!({"path": path, "value": value, "size": size, "revision": revision})
-}
-
-fn barrier_plan(args: &Args) -> v1::BarrierPlan {
-    let count = number(args, "count").and_then(|count| u32::try_from(count).ok());
-    let departure = match text(args, "departure").as_str() {
-        "wait" => v1::DeparturePolicy::Wait,
-        "shrink" => v1::DeparturePolicy::Shrink,
-        _ => v1::DeparturePolicy::Abort,
-    };
-    v1::BarrierPlan {
-        parties: count.map(v1::barrier_plan::Parties::Count),
-        is_double: flag(args, "double"),
-        departure: departure.into(),
-        deadline: seconds(args, "deadline").and_then(|deadline| deadline.try_into().ok()),
-        stays_open: flag(args, "stays_open"),
-    }
 }
 
 impl Failure {

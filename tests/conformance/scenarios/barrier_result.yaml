@@ -1,0 +1,32 @@
+about: All participants get one result with ranks and values, a restarted one gets it again, and errors name who failed
+steps:
+  - {on: a, do: connect, client: c, endpoints: [1]}
+  - {on: a, do: open_session, client: c, session: s, ttl: 30}
+  - {on: a, do: open_session, client: c, session: again, ttl: 30}
+  - {on: b, do: connect, client: c, endpoints: [2]}
+  - {on: b, do: open_session, client: c, session: s, ttl: 30}
+  - {on: a, do: meet, session: s, path: result/job, count: 2, participant: w1, value: one, generation: 7, begin: a1}
+  - {on: b, do: meet, session: s, path: result/job, count: 2, participant: w2, value: two, generation: 7, save: {token: token},
+     expect: {generation: 7, rank: 1, size: 2, names: [w1, w2], values: [one, two], absent: [], absent_total: 0}}
+  - {end: a1, expect: {generation: 7, token: $token, rank: 0, values: [one, two]}}
+  - {on: a, do: meet, session: again, path: result/job, count: 2, participant: w1, generation: 7, expect: {token: $token, rank: 0, values: [one, two]}}
+  - {on: a, do: meet, session: again, path: result/job, count: 2, participant: w1, value: three, rank_only: true, begin: a2}
+  - {on: b, do: meet, session: s, path: result/job, count: 2, participant: w2, value: four, expect: {token: {above: $token}, values: [three, four]}}
+  - {end: a2, expect: {generation: 8, rank: 0, size: 2, values: []}}
+  - {on: b, do: abort, session: s, path: result/job, reason: enough}
+  - {on: a, do: meet, session: again, path: result/job, count: 2, participant: w1, fails: {kind: refused, reason: BARRIER_BROKEN, text: {has: "enough, by 'w2'"}}}
+  - {on: a, do: meet, session: s, path: result/work, count: 2, double: true, departure: wait, participant: w1, begin: a3}
+  - {on: b, do: meet, session: s, path: result/work, count: 2, double: true, departure: wait, participant: w2}
+  - {end: a3}
+  - {on: b, do: close_session, session: s}
+  - {on: a, do: leave_with_result, session: s, path: result/work, expect: {generation: 1, absent: ["w2:ABSENCE_REASON_LEFT"]}}
+  - {on: b, do: open_session, client: c, session: t, ttl: 30}
+  - {on: a, do: enter, session: s, path: result/twice, count: 2, double: true, begin: a4}
+  - {on: b, do: enter, session: t, path: result/twice, count: 2, double: true}
+  - {end: a4}
+  - {on: a, do: leave, session: s, path: result/twice, timeout: 1, fails: {kind: deadline}}
+  - {on: b, do: leave, session: t, path: result/twice}
+  - {on: a, do: enter, session: s, path: result/twice, count: 2, double: true, begin: a5}
+  - {on: b, do: enter, session: t, path: result/twice, count: 2, double: true}
+  - {end: a5}
+  - {on: a, do: leave, session: s, path: result/twice, timeout: 1, fails: {kind: deadline}}
