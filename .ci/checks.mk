@@ -194,7 +194,7 @@ scripts: venv
 	PATH=$(VENV)/bin:$$PATH
 	ruff check --quiet --config sdk-bindings/python/pyproject.toml --ignore T201 tests/benchmark/clients/python tests/etcd/programs{,/check} tests/examples/postgres tests/import{,/check} tests/kubernetes tests/machines tests/monitoring tests/pages $(RELEASE)
 	(cd tests/etcd/programs && mypy --strict check *.py)
-	(cd tests/benchmark/clients/python && MYPYPATH=$(abspath sdk-bindings/python/src) mypy --strict --follow-imports=silent driver.py)
+	(cd tests/benchmark/clients/python && MYPYPATH=$(abspath sdk-bindings/python/src) mypy --strict --follow-imports=silent driver.py barriers.py)
 	(cd tests/import && mypy --strict check *.py)
 	(cd tests/kubernetes && mypy --strict check *.py)
 	(cd tests/examples/postgres && mypy --strict *.py)

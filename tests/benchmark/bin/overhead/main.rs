@@ -44,7 +44,7 @@ async fn measure_calls(channel: &Channel, client: &Client) -> Result<Timings> {
         let count = if round == 0 { WARM_UP } else { CALLS };
         let start = Instant::now();
         for _ in 0..count {
-            let mut request = tonic::Request::new(v1::GetQuorumRequest {});
+            let mut request = tonic::Request::new(v1::GetQuorumRequest::default());
             request.set_timeout(TIMEOUT);
             stub.get_quorum(request).await?;
         }
