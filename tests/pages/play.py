@@ -24,7 +24,7 @@ HERE = Path(__file__).resolve().parent
 WORLD = Path(os.environ["WORLD"])
 FOLLOWS = re.compile(
     r"--(follow|watch|observe)\b|quorate (value )?watch\b|/(Watch|HoldLock)|^make dev|\bquorated (--|dev)"
-    r"|participate.py|watch_members"
+    r"|participate.py|watch_members|python3 (members|writer|events).py|quorate members --cursor-file"
 )
 """Commands that do not end by themselves. They are run in another terminal until they have printed what the page shows."""
 MACHINES = ("n1", "n2", "n3")
