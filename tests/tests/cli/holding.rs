@@ -223,7 +223,9 @@ async fn b1_scripts_pass_barrier_together() {
     })
     .await;
     assert!(cli.stdout(&["barrier", "list"]).await.contains("gathering"));
-    cli.run(&["barrier", "enter", "start", "--count", "2"]).await.assert_exit(5, "BARRIER_MISMATCH");
+    let refused = cli.run(&["barrier", "enter", "start", "--count", "2"]).await;
+    refused.assert_exit(5, "BARRIER_MISMATCH");
+    refused.assert_exit(5, "settings: count 3 instead of count 2");
     let third = enter("start", &[]).await.unwrap();
     for passed in first {
         assert_eq!(passed.await.unwrap().stdout, "start\n");

@@ -14,7 +14,7 @@ from concurrent.futures import ProcessPoolExecutor
 from contextlib import ExitStack
 
 import grpc
-
+from google.protobuf.duration_pb2 import Duration
 from quorate import Client, v1
 from quorate.v1.barrier_pb2_grpc import BarrierServiceStub
 from quorate.v1.session_pb2_grpc import SessionServiceStub
@@ -74,7 +74,7 @@ async def crowd(size: int) -> float:
     """Returns the seconds in which this many named sessions pass one barrier, through plain stubs."""
     channels = [grpc.aio.insecure_channel(AGENTS[n % 3], [("grpc.use_local_subchannel_pool", 1)]) for n in range(60)]
     sessions, barriers = [SessionServiceStub(c) for c in channels], [BarrierServiceStub(c) for c in channels]
-    opening = v1.OpenSessionRequest(ttl={"seconds": 600})
+    opening = v1.OpenSessionRequest(ttl=Duration(seconds=600))
     tokens = [(await sessions[number % 60].OpenSession(opening)).session for number in range(size)]
     plan, start = v1.BarrierPlan(count=size), time.perf_counter()
     requests = (

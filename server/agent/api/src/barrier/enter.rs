@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_core::{
-    types::Features,
+    types::{Features, Path},
     wire::{Act, Denial, Departure, Done, Entrance, ParticipantId, Parties, Plan},
 };
 use quorate_proto::v1::{
@@ -64,16 +64,32 @@ pub(super) async fn enter(
         call: (has_results && implicit.is_some()).then(|| id.clone().unwrap_or_default()),
         has_results,
     };
-    let own_id = entrance.id(proof.0);
-    let (done, revision) = match &implicit {
-        Some(session) => wait_without_session(caller, session, entrance).await?,
-        None => caller.coordinate_queued(Some(proof), id, Act::Enter(entrance)).await?,
+    let (own_id, path, plan) = (entrance.id(proof.0), entrance.path.clone(), entrance.plan.clone());
+    let entered = match &implicit {
+        Some(session) => wait_without_session(caller, session, entrance).await,
+        None => caller.coordinate_queued(Some(proof), id, Act::Enter(entrance)).await,
+    };
+    let (done, revision) = match entered {
+        Err(ApiError::Denied(Denial::OtherPlan)) => return Err(mismatch(caller, path, plan).await),
+        entered => entered?,
     };
     let Done::Passed { generation, result } = done else {
         return Err(ApiError::Internal("unexpected response to EnterBarrier"));
     };
     let result = result.map(|result| barriers::result(&result, &own_id, request.with_participants));
     Ok(EnterBarrierResponse { header: caller.header_at_revision(revision), generation, result })
+}
+
+/// Returns the error for a plan that the barrier has refused, with the settings that differ in this agent's copy.
+async fn mismatch(caller: &Caller, path: Path, plan: Plan) -> ApiError {
+    let differences = caller
+        .handle
+        .inspect(move |node| Some(barriers::differences(&node.state()?.barrier(path.as_str())?.plan, &plan)))
+        .await;
+    match differences {
+        Ok(Some(differences)) if !differences.is_empty() => ApiError::OtherPlan(differences.join("; ")),
+        _ => ApiError::Denied(Denial::OtherPlan),
+    }
 }
 
 /// Waits at the barrier for a call without a session. If the agent cannot go on, the place stays for a retry at another.

@@ -86,6 +86,30 @@ fn plan(plan: &Plan) -> BarrierPlan {
     BarrierPlan { parties: Some(parties), is_double, departure: departure.into(), deadline, stays_open }
 }
 
+/// Describes the settings in which the plan of a barrier differs from the one that a caller gave.
+#[must_use]
+pub fn differences(known: &Plan, given: &Plan) -> Vec<String> {
+    let settings = |plan: &Plan| {
+        let parties = match &plan.parties {
+            Parties::Count(count) => format!("count {count}"),
+            Parties::Members { labels } => format!("members with the labels {labels:?}"),
+            Parties::Group { name, least } => format!("group {name:?} with least {least}"),
+            Parties::Rendezvous { least, most, last_call } => {
+                format!("rendezvous of {least} to {most} with last_call {last_call:?}")
+            }
+        };
+        [
+            parties,
+            format!("is_double {}", plan.double),
+            format!("departure {:?}", plan.departure).to_lowercase(),
+            plan.deadline.map_or_else(|| "no deadline".into(), |deadline| format!("deadline {deadline:?}")),
+            format!("stays_open {}", plan.stays_open),
+        ]
+    };
+    let pairs = settings(known).into_iter().zip(settings(given));
+    pairs.filter(|(known, given)| known != given).map(|(known, given)| format!("{known} instead of {given}")).collect()
+}
+
 /// Converts a result for one caller. Without participants, its size does not grow with the barrier.
 #[must_use]
 pub fn result(outcome: &Outcome, caller: &ParticipantId, with_participants: bool) -> v1::BarrierResult {

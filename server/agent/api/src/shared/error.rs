@@ -114,6 +114,9 @@ pub enum ApiError {
     /// The leader of coordination denied the request. Nothing was changed.
     #[error("{}", denial_text(.0))]
     Denied(Denial),
+    /// The barrier has another plan, which differs in these fields. Nothing was changed.
+    #[error("barrier exists with different settings: {0}")]
+    OtherPlan(String),
     /// A condition on a value does not hold. Nothing was changed.
     #[error("{}", match modified {
         0 => format!("there is no value at {path:?}"),
@@ -401,6 +404,7 @@ impl ApiError {
                 (Code::Unavailable, ErrorReason::NotServed)
             }
             Self::Denied(denial) => denial_code(denial),
+            Self::OtherPlan(_) => denial_code(&Denial::OtherPlan),
             Self::ValueChanged { .. } => (Code::Aborted, ErrorReason::ValueChanged),
             Self::ServiceInvalid(_) => (Code::InvalidArgument, ErrorReason::ServiceInvalid),
             Self::ServiceNotFound { .. } => (Code::NotFound, ErrorReason::ServiceNotFound),
