@@ -307,12 +307,20 @@ class Session:
         await io.stop_all(self._workers)
 
     async def _keep(self) -> None:
-        """Sends keepalives until an agent reports that the session is over."""
+        """Sends keepalives until an agent reports that the session is over, or the client is closed."""
+        try:
+            await self._keep_at_any_agent()
+        except ValueError, grpc.aio.UsageError:
+            # gRPC refuses a call on a closed channel.
+            if not self._pool.closed:
+                raise
+
+    async def _keep_at_any_agent(self) -> None:
         rotation = Rotation(len(self._pool.options.endpoints), self._pool.preferred)
         retry = self._pool.key_retry()
         pace = self._ttl / 3
         await self._pause(pace)
-        while not self._closed:
+        while not self._closed and not self._pool.closed:
             step = rotation.step()
             await self._pause(min(step.pause, pace))
             endpoint = self._pool.options.endpoints[step.index]
