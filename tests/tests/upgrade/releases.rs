@@ -15,7 +15,9 @@ const NODES: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];
 
 /// Kills an agent that runs none of these services, and starts it again when the others have gone on without it.
 async fn crash(cluster: &mut Cluster, probe: &Probe) {
-    let hosts = ready(&cluster.recovered(&NODES, |_| Ok(())).await);
+    // The service with the ticket moves when its agent restarts.
+    let has_moved = |status: &v1::Recovery| ready(status).get("db").map(drop).ok_or("db is not ready".to_owned());
+    let hosts = ready(&cluster.recovered(&NODES, has_moved).await);
     let leader = cluster.primary().await;
     let is_free = |node: &&str| *node != "n1" && *node != "n2" && !hosts["db"].contains(&(*node).to_owned());
     let victim = std::iter::once(leader.as_str()).chain(NODES).find(is_free).unwrap();
