@@ -13,6 +13,9 @@ use crate::shared::context::Context;
 
 /// Maximum number of concurrent calls on one connection.
 const MAX_STREAMS: usize = 10_000;
+/// Bytes that a client may send ahead on one connection. h2 counts each small frame that is not read yet as 256 bytes, and
+/// closes the connection at half of this window. That leaves three frames for each call of a burst.
+const CONNECTION_WINDOW: u32 = 16 * 1024 * 1024;
 /// Maximum bytes of a request's headers.
 const MAX_HEADER_BYTES: u32 = 32 * 1024;
 /// Timeout for a client's answer to a keepalive ping, as in gRPC's default. An agent with thousands of clients on a
@@ -29,6 +32,7 @@ pub fn server_builder(keepalive: Duration, waiting_calls: usize) -> Server {
     Server::builder()
         .accept_http1(true)
         .max_concurrent_streams(u32::try_from(max_streams).ok())
+        .initial_connection_window_size(CONNECTION_WINDOW)
         // A client may cancel all its calls at once, and keep its connection.
         .http2_max_pending_accept_reset_streams(Some(max_streams))
         .http2_max_header_list_size(MAX_HEADER_BYTES)

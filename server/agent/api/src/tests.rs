@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod bursts;
 mod member_changes;
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};

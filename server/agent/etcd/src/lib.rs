@@ -33,11 +33,9 @@ use self::{authority::LenientConnection, budget::ResponseBudget, watch::Feed};
 
 /// The version of etcd whose protocol is served. Clients parse it, and choose their features by it.
 const VERSION: &str = "3.6.0";
-/// Bytes that a client may send ahead on one stream.
+/// Bytes that a client may send ahead on one stream. Clients send each renewal in a frame of its own, and h2 closes a connection
+/// at 32,768 unread frames. So the smallest messages, of 5 bytes, must fill this window before that.
 const STREAM_WINDOW: u32 = 128 * 1024;
-/// The same for a connection. Clients send each renewal in a frame of its own. h2 counts each unread frame as 256 bytes, and closes
-/// the connection at half of this window. So the smallest messages, of 5 bytes, must fill the window of a stream before that.
-const CONNECTION_WINDOW: u32 = 128 * STREAM_WINDOW;
 
 /// Implements all services.
 #[derive(Clone, Debug)]
@@ -66,14 +64,14 @@ pub async fn serve(
     let max_waiters = context.max_watchers;
     // Clients avoid only the endpoints to which they cannot connect, so an evicted agent keeps no connection.
     let handle = context.handle.clone();
-    let serving = quorate_agent_api::serve_connections(listener, context, limits, tls, |connections| {
-        let connections =
-            connections.try_filter(move |_| ready(!handle.readiness().is_evicted)).map_ok(LenientConnection::new);
-        server_builder(keepalive, max_waiters)
-            .initial_stream_window_size(STREAM_WINDOW)
-            .initial_connection_window_size(CONNECTION_WINDOW)
-            .serve_with_incoming_shutdown(router, connections, stopping.cancelled_owned())
-    });
+    let serving =
+        quorate_agent_api::serve_connections(listener, context, limits, tls, |connections| {
+            let connections =
+                connections.try_filter(move |_| ready(!handle.readiness().is_evicted)).map_ok(LenientConnection::new);
+            server_builder(keepalive, max_waiters)
+                .initial_stream_window_size(STREAM_WINDOW)
+                .serve_with_incoming_shutdown(router, connections, stopping.cancelled_owned())
+        });
     let result = serving.await;
     following.abort();
     result
