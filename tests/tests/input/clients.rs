@@ -182,6 +182,11 @@ async fn l1_clients_over_limit_get_limit_reached() {
     let full = (Code::ResourceExhausted, "LIMIT_REACHED".to_owned(), Some("connections".to_owned()));
     assert_eq!(reason(&refused), full, "{refused}");
     assert!((900..=1000).contains(&admitted.len()), "{} of 1,000 were served", admitted.len());
+    // These are more than the spare slots, and keep their connections.
+    let further: Vec<_> = stream::iter((0..100).map(|_| call())).buffer_unordered(100).collect().await;
+    for (_, response) in &further {
+        assert_eq!(reason(response.as_ref().unwrap_err()), full);
+    }
     for (client, _) in &mut admitted {
         client.get_view(v1::GetViewRequest {}).await.expect("who is in stays in");
     }

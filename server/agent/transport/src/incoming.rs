@@ -1,6 +1,7 @@
 //! The accept loop of a listener: yields the connections that are within the limit and pass the guard.
 
 use std::{
+    collections::VecDeque,
     io,
     sync::Arc,
     time::{Duration, Instant},
@@ -12,7 +13,7 @@ use tokio::{
     net::{TcpListener, UnixListener},
     sync::{OwnedSemaphorePermit, Semaphore},
     task::JoinSet,
-    time::sleep,
+    time::{sleep, sleep_until},
 };
 use tokio_util::sync::CancellationToken;
 
@@ -28,6 +29,9 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// Further connections for root on the Unix socket, so that no client can lock it out.
 const ROOT_RESERVE: usize = 8;
+
+/// Time that a connection over the limit gets for its first call, before it yields its slot to the next one from the port.
+const SPARE_TIME: Duration = Duration::from_millis(500);
 
 /// The sockets on which a listener accepts connections.
 #[derive(Debug)]
@@ -45,16 +49,21 @@ impl From<TcpListener> for ListenSockets {
 }
 
 impl ListenSockets {
-    async fn accept(&self) -> io::Result<RawStream> {
+    /// Accepts a connection; from the port only after `pause`. The Unix socket never waits, since root has a reserve there.
+    async fn accept(&self, pause: Option<Instant>) -> io::Result<RawStream> {
+        let from_port = async {
+            OptionFuture::from(pause.map(|end| sleep_until(end.into()))).await;
+            self.tcp.accept().await
+        };
         tokio::select! {
-            accepted = self.tcp.accept() => Ok(RawStream::Left(accepted?.0)),
+            accepted = from_port => Ok(RawStream::Left(accepted?.0)),
             Some(accepted) = OptionFuture::from(self.unix.as_ref().map(UnixListener::accept)) => Ok(RawStream::Right(accepted?.0)),
         }
     }
 }
 
-/// Returns the connections that `listener` accepts and `guard` admits. Connections beyond the limit and its spare slots
-/// are closed at once. Cancelling `cancel` closes them all. The stream never ends and never fails.
+/// Returns the connections that `listener` accepts and `guard` admits. Connections beyond the limit take turns in
+/// the spare slots, or are closed at once if there are none. Cancelling `cancel` closes them all. The stream never ends and never fails.
 pub fn incoming(
     listener: impl Into<ListenSockets>,
     limits: ConnectionLimits,
@@ -68,7 +77,7 @@ pub fn incoming(
         let mut handshakes = JoinSet::new();
         loop {
             let accepted = tokio::select! {
-                accepted = listener.accept() => accepted,
+                accepted = listener.accept(slots.full_until()) => accepted,
                 Some(handshake) = handshakes.join_next() => {
                     if let Ok(Some(connection)) = handshake {
                         yield Ok(connection);
@@ -99,7 +108,8 @@ struct ConnectionSlots {
     limits: ConnectionLimits,
     regular: Arc<Semaphore>,
     reserve: Arc<Semaphore>,
-    spare: Arc<Semaphore>,
+    /// The last connections over the limit, each with the end of its time.
+    spares: VecDeque<(Instant, CancellationToken)>,
     limit_warnings: WarningLimiter,
     accept_warnings: WarningLimiter,
 }
@@ -107,38 +117,55 @@ struct ConnectionSlots {
 impl ConnectionSlots {
     fn new(limits: ConnectionLimits) -> Self {
         let semaphore = |limit: usize| Arc::new(Semaphore::new(limit.min(Semaphore::MAX_PERMITS)));
-        let (regular, spare) = (semaphore(limits.max_connections), semaphore(limits.spare_connections));
         Self {
+            regular: semaphore(limits.max_connections),
             limits,
-            regular,
             reserve: semaphore(ROOT_RESERVE),
-            spare,
+            spares: VecDeque::new(),
             limit_warnings: WarningLimiter::default(),
             accept_warnings: WarningLimiter::default(),
         }
     }
 
-    /// Accepts a connection if a slot is free.
+    /// Returns when the next connection can have a slot, if all are taken.
+    fn full_until(&self) -> Option<Instant> {
+        let is_full = self.regular.available_permits() == 0 && self.spares.len() == self.limits.spare_connections;
+        self.spares.front().filter(|_| is_full).map(|(end, _)| *end)
+    }
+
+    /// Accepts a connection if there is a slot for it.
     fn admit(&mut self, stream: RawStream, cancel: &CancellationToken) -> Option<Socket> {
         let log_closed = |error: &io::Error| tracing::debug!(%error, "connection closed before the agent served it");
         let info = SocketInfo::of(&stream, cancel.child_token()).inspect_err(log_closed).ok()?;
-        let (permit, is_spare) = self.take_slot(&info)?;
+        let permit = self.take_slot(info.local);
+        let is_spare = permit.is_none();
+        if is_spare && !self.take_spare_slot(&info) {
+            return None;
+        }
         let probation = Probation::start(&self.limits, info.admission.clone());
-        Socket::new(stream, SocketInfo { is_spare, ..info }, Some(probation), Some(permit)).inspect_err(log_closed).ok()
+        Socket::new(stream, SocketInfo { is_spare, ..info }, Some(probation), permit).inspect_err(log_closed).ok()
     }
 
-    /// Takes a slot. Also returns whether it is a spare one.
-    fn take_slot(&mut self, SocketInfo { remote, local, .. }: &SocketInfo) -> Option<(OwnedSemaphorePermit, bool)> {
-        let is_root = matches!(local, LocalAddr::Unix { uid } if *uid == 0 || *uid == geteuid().as_raw());
+    fn take_slot(&self, local: LocalAddr) -> Option<OwnedSemaphorePermit> {
+        let is_root = matches!(local, LocalAddr::Unix { uid } if uid == 0 || uid == geteuid().as_raw());
         let mut pools = [&self.regular].into_iter().chain(is_root.then_some(&self.reserve));
-        if let Some(permit) = pools.find_map(|pools| Arc::clone(pools).try_acquire_owned().ok()) {
-            return Some((permit, false));
-        }
+        pools.find_map(|pool| Arc::clone(pool).try_acquire_owned().ok())
+    }
+
+    /// Gives a connection over the limit a spare slot, if need be that of the oldest. Returns whether there are any.
+    fn take_spare_slot(&mut self, SocketInfo { remote, cancel, .. }: &SocketInfo) -> bool {
+        let now = Instant::now();
         self.limits.refused.full.inc();
-        if let Some(connections) = self.limit_warnings.record(Instant::now()) {
+        if let Some(connections) = self.limit_warnings.record(now) {
             let limit = self.limits.max_connections;
             tracing::warn!(%remote, limit, connections, "turned away: connection limit reached");
         }
-        Arc::clone(&self.spare).try_acquire_owned().ok().map(|permit| (permit, true))
+        self.spares.push_back((now + SPARE_TIME, cancel.clone()));
+        if self.spares.len() > self.limits.spare_connections
+            && let Some((_, oldest)) = self.spares.pop_front()
+        {
+            oldest.cancel();
+        }
+        !self.spares.is_empty()
     }
 }

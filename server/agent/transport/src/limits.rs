@@ -26,8 +26,8 @@ const WARN_INTERVAL: Duration = Duration::from_secs(10);
 pub struct ConnectionLimits {
     /// Maximum number of concurrent connections.
     pub max_connections: usize,
-    /// Number of further connections that are accepted only to get a response that the limit is reached. Any others are
-    /// closed at once.
+    /// Number of further connections that are accepted only to get a response that the limit is reached. Each yields
+    /// its slot to a later one.
     pub spare_connections: usize,
     /// Timeout for a connection to be admitted.
     pub probation_timeout: Duration,
