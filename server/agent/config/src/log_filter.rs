@@ -2,8 +2,13 @@
 
 use tracing_subscriber::filter::{LevelFilter, Targets};
 
-/// The consensus library, which logs every vote and every lost message. Its log is off unless the filter names it.
-const CONSENSUS_TARGET: &str = "openraft";
+/// Targets that warn in normal use. They are off unless the filter names them.
+const NOISY_TARGETS: [&str; 2] = [
+    // It logs every vote and every lost message. The agent logs the results of consensus itself.
+    "openraft",
+    // It does not know the pings with which the agent checks on a client, and warns of each answer.
+    "h2::proto::ping_pong",
+];
 
 /// Parses a log filter: a level, levels of modules, or both, separated by commas, as in `info,quorate_agent=debug`.
 ///
@@ -18,9 +23,8 @@ pub fn filter(text: &str) -> Result<Targets, String> {
         }
     }
     let targets: Targets = parts.join(",").parse().map_err(|error| format!("{error}"))?;
-    let names_consensus = parts.iter().any(|part| part.starts_with(CONSENSUS_TARGET));
-    // The agent logs the results of consensus itself.
-    Ok(if names_consensus { targets } else { targets.with_target(CONSENSUS_TARGET, LevelFilter::OFF) })
+    let unnamed = NOISY_TARGETS.into_iter().filter(|target| !parts.iter().any(|part| part.starts_with(target)));
+    Ok(targets.with_targets(unnamed.map(|target| (target, LevelFilter::OFF))))
 }
 
 #[cfg(test)]
@@ -34,5 +38,14 @@ mod tests {
         assert!(selects("info,quorate_agent=debug", "quorate_agent_api::lock"));
         assert!(selects("info,quorate_agent_api=debug", "quorate_agent_api::lock"));
         assert!(!selects("info,quorate_agent_runtime=debug", "quorate_agent_api::lock"));
+    }
+
+    #[test]
+    fn noisy_targets_are_off_until_they_are_named() {
+        let warn = LevelFilter::WARN.into_level().unwrap();
+        let targets = ["openraft::core", "h2::proto::ping_pong", "h2::proto::connection"];
+        let selected = |text: &str| targets.map(|target| super::filter(text).unwrap().would_enable(target, &warn));
+        assert_eq!(selected("info"), [false, false, true]);
+        assert_eq!(selected("info,openraft=warn"), [true, false, true]);
     }
 }
