@@ -1,7 +1,8 @@
-//! Bounds the memory of large changes and pages of values, under a memory limit (D5).
+//! Bounds the memory of large changes and pages of values (D5).
 
 use std::{sync::Arc, time::Duration};
 
+use quorate_core::values::MAX_CHANGE_BYTES;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit},
     time::timeout,
@@ -11,6 +12,10 @@ use super::error::ApiError;
 
 /// A smaller change takes no more memory than any other call.
 const SMALL_CHANGE_BYTES: usize = 16 * 1024;
+/// Maximum bytes of large changes that wait for their turn, or have it.
+const MAX_ADMITTED_BYTES: usize = 256 * 1024 * 1024;
+/// Maximum bytes of large changes that pass through the log. More would not pass faster, but delay the others beyond their time.
+const MAX_REPLICATING_BYTES: usize = 8 * 1024 * 1024;
 /// Bytes of the memory limit for each concurrent page.
 const MEMORY_PER_PAGE: usize = 32 * 1024 * 1024;
 /// Longest wait for a page. Clients that do not read their pages must not stop the others.
@@ -31,13 +36,11 @@ impl MemoryBudget {
     /// Returns the bounds under a memory limit in bytes.
     #[must_use]
     pub fn new(memory_limit: usize) -> Self {
-        let share = |divisor: usize| {
-            (memory_limit / divisor).clamp(quorate_core::values::MAX_CHANGE_BYTES, Semaphore::MAX_PERMITS)
-        };
+        let admitted_limit = (memory_limit / 8).clamp(MAX_CHANGE_BYTES, MAX_ADMITTED_BYTES);
         Self {
-            admitted_bytes: Semaphore::new(share(8)),
-            admitted_limit: share(8),
-            replicating_bytes: Semaphore::new(share(64)),
+            admitted_bytes: Semaphore::new(admitted_limit),
+            admitted_limit,
+            replicating_bytes: Semaphore::new((memory_limit / 64).clamp(MAX_CHANGE_BYTES, MAX_REPLICATING_BYTES)),
             pages: Arc::new(Semaphore::new(memory_limit.div_ceil(MEMORY_PER_PAGE))),
         }
     }
@@ -79,5 +82,14 @@ mod tests {
         assert!(matches!([1 << 20, 100].map(|bytes| admit(bytes).now_or_never()), [Some(Err(_)), Some(Ok(_))]));
         drop(first);
         assert!(matches!(second.now_or_never(), Some(Ok(_))));
+    }
+
+    #[test]
+    fn d5_large_changes_take_turns_without_a_memory_limit() {
+        let memory = MemoryBudget::new(usize::MAX);
+        let mut changes: Vec<_> = (0..300).map(|_| Box::pin(memory.admit_change(1 << 20))).collect();
+        let results: Vec<_> = changes.iter_mut().filter_map(FutureExt::now_or_never).collect();
+        let refused = results.iter().filter(|result| result.is_err()).count();
+        assert_eq!((results.len() - refused, refused), (8, 300 - 256));
     }
 }
