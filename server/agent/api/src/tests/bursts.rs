@@ -24,8 +24,12 @@ fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
 
 /// Returns a call as Node.js sends it: the end of its request has a frame of its own.
 fn call(stream: u32) -> Vec<u8> {
-    let headers = b"\x83\x86\x04\x21/quorate.v1.AdminService/GetAgent\x01\x02n1\x0f\x10\x10application/grpc";
-    let frames = [(HEADERS, END_HEADERS, &headers[..]), (DATA, 0, &[0; 5]), (DATA, END_STREAM, &[])];
+    // Later calls refer to the headers of the first, so that the agent reads thousands of them in one go.
+    let headers: &[u8] = match stream {
+        1 => b"\x83\x86\x44\x21/quorate.v1.AdminService/GetAgent\x41\x02n1\x5f\x10application/grpc",
+        _ => b"\x83\x86\xc0\xbf\xbe",
+    };
+    let frames = [(HEADERS, END_HEADERS, headers), (DATA, 0, &[0; 5]), (DATA, END_STREAM, &[])];
     frames.into_iter().flat_map(|(kind, flags, payload)| frame(kind, flags, stream, payload)).collect()
 }
 
