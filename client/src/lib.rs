@@ -50,6 +50,7 @@ mod options;
 mod pages;
 mod participant;
 mod pool;
+mod probe;
 mod quorum_lease;
 mod rate_limit;
 mod reason;

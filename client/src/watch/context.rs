@@ -16,8 +16,8 @@ use super::options::ResumeOptions;
 use super::stream::{State, WatchStatus};
 use crate::attempt::Attempt;
 use crate::error::{Cause, Error, TriedList};
-use crate::liveness::MAX_SILENCE;
 use crate::pool::Pool;
+use crate::probe::MAX_SILENCE;
 use crate::rotation::{Rotation, Step};
 use crate::staleness::{QuorumRequirement, SEARCH_TIMEOUT};
 
