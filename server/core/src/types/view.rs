@@ -51,7 +51,7 @@ pub struct Member {
     pub identity: Identity,
     /// Incarnation of the view with which this boot entered the cluster.
     pub since: Incarnation,
-    /// What this boot tells programs about itself (M2).
+    /// The labels and the API address of this boot (M2).
     pub details: Arc<MemberDetails>,
 }
 

@@ -237,7 +237,7 @@ pub enum AbortReason {
     Late,
 }
 
-/// What all participants learn from the entry that ends their wait (B4).
+/// The common outcome of all participants, from the entry that ends their wait (B4).
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Outcome {
     /// The generation.

@@ -111,7 +111,7 @@ pub struct PastGeneration {
     pub aborted: Option<AbortReason>,
 }
 
-/// What a barrier knows about earlier generations. The *last result* is the newest outcome with which participants passed.
+/// The history of the earlier generations of a barrier. The *last result* is the newest outcome with which participants passed.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Memory {
     /// The last outcomes, oldest first. The last result is always among them.

@@ -27,7 +27,7 @@ pub(super) struct RawSubscription {
     changes: broadcast::Receiver<NodeName>,
 }
 
-/// What a reader with a cursor gets before the live events.
+/// The start of a stream for a reader with a cursor, before the live events.
 #[derive(Debug)]
 struct Replay {
     history: History,

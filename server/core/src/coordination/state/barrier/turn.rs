@@ -18,7 +18,7 @@ use crate::{
 /// Number of ended generations that are remembered.
 const MAX_PAST_GENERATIONS: usize = 16;
 
-/// What a barrier knows of the rest of the state.
+/// The parts of the state outside a barrier that its transitions read.
 #[derive(Clone, Copy)]
 pub struct Surroundings<'a> {
     /// The sessions of the group that the plan names.
