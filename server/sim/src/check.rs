@@ -333,7 +333,7 @@ impl Checkers {
         {
             return self.fail(time, "Q2", format!("n{host} is granted epoch {epoch} after {highest:?}"));
         }
-        let awake = |other: &usize| hosts[*other].is_awake();
+        let awake = |other: &usize| hosts[*other].is_awake() && hosts[*other].backlog.is_empty();
         // A node that has stopped in favour of the next grant is about to get it, and does not act meanwhile.
         let renews = |other: usize| {
             let lack = hosts[other].node.as_ref().and_then(|node| node.quorum_status(hosts[other].now(time)).lack);

@@ -30,6 +30,8 @@ pub struct RunConfig {
     pub nested: bool,
     /// Whether the only services are a database with a promoted role and its dependents; with quorum.
     pub roles: bool,
+    /// Whether the agents share a processor that is too slow for them, until the faults end.
+    pub overload: bool,
 }
 
 impl RunConfig {
@@ -44,6 +46,7 @@ impl RunConfig {
         sites: false,
         nested: false,
         roles: false,
+        overload: false,
     };
     /// The same, with quorum.
     pub const QUORUM: Self = Self { quorum: true, ..Self::SMALL };
@@ -63,11 +66,13 @@ impl RunConfig {
     pub const NESTED: Self = Self { max_hosts: 5, nested: true, ..Self::TICKETS };
     /// Small clusters with a promoted role.
     pub const ROLES: Self = Self { min_hosts: 3, max_hosts: 5, max_faults: 30, roles: true, ..Self::QUORUM };
+    /// Clusters with services, of which the larger ones have long leases, on a processor that is too slow.
+    pub const OVERLOAD: Self = Self { max_hosts: 14, max_faults: 15, overload: true, ..Self::SERVICES };
 
     /// Returns the command that replays a run.
     #[must_use]
     pub fn replay_command(&self, seed: u64) -> String {
-        let Self { min_hosts, max_hosts, max_faults, eager, quorum, services, sites, nested, roles } = self;
+        let Self { min_hosts, max_hosts, max_faults, eager, quorum, services, sites, nested, roles, overload } = self;
         let flag = |is_set: &bool, flag| if *quorum && *is_set { flag } else { "" };
         let quorum = [
             flag(quorum, " --quorum"),
@@ -78,8 +83,9 @@ impl RunConfig {
         ]
         .concat();
         let eager = if *eager { " --eager" } else { "" };
+        let overload = if *overload { " --overload" } else { "" };
         let flags = format!(
-            "--seed {seed} --least {min_hosts} --most {max_hosts} --faults {max_faults}{eager}{quorum} --trace"
+            "--seed {seed} --least {min_hosts} --most {max_hosts} --faults {max_faults}{eager}{overload}{quorum} --trace"
         );
         format!("replay: cargo run --profile test -p quorate-sim -- {flags}")
     }

@@ -1,6 +1,9 @@
 //! A simulated host: its core, its clock, its disk, and whether its agent runs.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
 
 use quorate_core::{
     Effect, Event, Node, Settings,
@@ -48,6 +51,10 @@ pub struct Host {
     pub suspended: bool,
     /// The end of the process's pause, and the events that wait for it.
     pub paused: Option<(Time, Vec<Event>)>,
+    /// The events that wait for a processor.
+    pub backlog: VecDeque<Event>,
+    /// The processor time that the last event still takes.
+    pub work_left: Duration,
     /// Maps the agent's connection ids to the connections of the world.
     pub conns: BTreeMap<ConnId, u64>,
     /// Minimum and maximum duration of a sync.
@@ -78,6 +85,8 @@ impl Host {
             clock_rate: rate,
             suspended: false,
             paused: None,
+            backlog: VecDeque::new(),
+            work_left: Duration::ZERO,
             conns: BTreeMap::new(),
             sync_time: (Duration::from_micros(200), Duration::from_millis(3)),
             profile: Arc::default(),

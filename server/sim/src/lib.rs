@@ -12,6 +12,7 @@
 pub mod check;
 mod config;
 pub mod containment;
+mod cost;
 pub mod disk;
 pub mod episode;
 pub mod fault;

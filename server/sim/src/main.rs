@@ -25,7 +25,7 @@ struct Args {
     #[arg(long, requires = "seed")]
     trace: bool,
     /// Run the set of seeds and sizes that every check of the project goes through.
-    #[arg(long, conflicts_with_all = ["seed", "seeds", "from", "least", "most", "faults", "eager", "quorum", "services", "sites", "nested", "roles"])]
+    #[arg(long, conflicts_with_all = ["seed", "seeds", "from", "least", "most", "faults", "eager", "quorum", "services", "sites", "nested", "roles", "overload"])]
     checked: bool,
     /// Run only the seeds of that set that have the size and the kind that the other flags give.
     #[arg(long, conflicts_with_all = ["seed", "seeds", "from", "checked", "values"])]
@@ -63,6 +63,9 @@ struct Args {
     /// With a replicated database whose primary is a promoted role, on at least three nodes.
     #[arg(long, requires = "quorum", conflicts_with_all = ["eager", "services", "sites"])]
     roles: bool,
+    /// The agents share a processor that is too slow for them, until the faults end.
+    #[arg(long, conflicts_with_all = ["sites", "roles", "values"])]
+    overload: bool,
     /// Durable values and their clients, over a model of the log.
     #[arg(long, conflicts_with_all = ["checked", "trace", "least", "most", "faults", "eager", "quorum", "jobs"])]
     values: bool,
@@ -87,6 +90,7 @@ fn main() -> ExitCode {
         sites: args.sites,
         nested: args.nested,
         roles: args.roles,
+        overload: args.overload,
     };
     let passed = match args.seed {
         _ if args.values => run_values(&args),

@@ -8,6 +8,9 @@ use crate::world::World;
 pub fn end_faults(world: &mut World) {
     world.disarm(true);
     world.heal();
+    if world.has_budget() {
+        world.set_budget(None);
+    }
     for host in &mut world.hosts {
         host.sync_time.1 = Duration::from_millis(3);
     }

@@ -12,7 +12,7 @@ use crate::{
     replacement,
     rng::Rng,
     roles, seat_moves, stale_disk, storm,
-    world::{World, expect_recovery},
+    world::{Budget, World, expect_recovery},
 };
 pub use crate::{
     config::{RunConfig, tune, tune_seats},
@@ -120,6 +120,11 @@ pub fn random_with_frame_size(
     let mut change_readers = vec![ChangeReader::default(); 3];
     for _ in 0..rng.between(1, config.max_faults) {
         let pause = if rng.chance(0.4) { ms(200) } else { ms(4000) };
+        if config.overload && (!world.has_budget() || rng.chance(0.3)) {
+            // At rest the agents then need between a tenth and one and a half times what they get.
+            let slowdown = rng.between(100, 1500) / (hosts * hosts.min(9));
+            world.set_budget(Some(Budget { processors: 1, slowdown: slowdown.max(1) as u32 }));
+        }
         world.run_for(rng.duration(ms(0), pause));
         Fault::draw(&mut world).apply(&mut world);
         resume_view_readers(&mut world, &mut readers);

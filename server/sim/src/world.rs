@@ -8,6 +8,7 @@ mod entrances;
 mod features;
 mod fencing;
 mod operators;
+mod processors;
 mod quorum_return;
 mod recovery;
 mod runner;
@@ -29,6 +30,7 @@ use quorate_core::{
 
 use crate::{
     check::Checkers,
+    cost,
     disk::Disk,
     fault::{Fault, TriggeredFault},
     host::{Host, Time, Tune},
@@ -44,6 +46,8 @@ use consensus::{ConsensusStep, Replica};
 pub use fencing::{DISK, DeviceFault, FencingModel};
 pub use operators::Operators;
 use operators::ParticipantAction;
+pub use processors::Budget;
+use processors::Scheduler;
 pub use quorum_return::{RETURN_LIMIT, ReturnChecker};
 pub use recovery::expect_recovery;
 pub(crate) use runner::script::{Program, Script};
@@ -65,6 +69,8 @@ enum SimEvent {
     Connection { conn: u64 },
     /// A host retries a connection, until a deadline.
     Redial { host: usize, start: u64, id: ConnId, address: Address, until: Time },
+    /// A host that has a processor goes on, for the rest of its time slice.
+    Compute { host: usize, slice_left: Duration },
     /// Fence devices and watchdogs act.
     Fencing,
     /// A disk has synced.
@@ -106,6 +112,8 @@ pub struct Traffic {
     pub bytes: u64,
     /// Changes that a seat gave its site to store.
     pub writes: u64,
+    /// Processor time, while there is a [`Budget`].
+    pub processor_time: Duration,
 }
 
 /// The backup of a machine.
@@ -160,6 +168,7 @@ pub struct World {
     pub quorum_return: ReturnChecker,
     /// The time of the next tick of the consensus model.
     next_tick: Time,
+    scheduler: Scheduler,
     tune: Tune,
     seeds: Vec<usize>,
     write_triggers: Vec<TriggeredFault>,
@@ -204,6 +213,7 @@ impl World {
             fencing: FencingModel::default(),
             quorum_return: ReturnChecker::default(),
             next_tick: Time::ZERO,
+            scheduler: Scheduler::default(),
             tune,
             seeds: (0..hosts.min(3)).collect(),
             write_triggers: Vec::new(),
@@ -289,6 +299,7 @@ impl World {
                     self.dial(host, id, address, until);
                 }
             }
+            SimEvent::Compute { host, slice_left } => self.compute(host, slice_left),
             SimEvent::Fencing => self.step_fencing(),
             SimEvent::Synced { host, start, number } => {
                 if self.hosts[host].starts == start && self.hosts[host].disk.sync(number) {
@@ -314,16 +325,21 @@ impl World {
         }
     }
 
-    /// Gives the agent of a host an event.
-    pub fn handle(&mut self, host: usize, event: Event) {
-        if self.hosts[host].node.is_none() {
-            return;
-        }
+    /// Gives the agent of a host an event at once.
+    fn handle_now(&mut self, host: usize, event: Event) {
+        let Some(node) = &self.hosts[host].node else { return };
+        let [(_, channels), _, _, (_, reports), ..] = node.table_sizes();
         if let Some((_, waiting)) = &mut self.hosts[host].paused {
             waiting.push(event);
             return;
         }
+        self.charge(host, cost::of_event(&event, reports, channels));
         let effects = self.hosts[host].handle(self.time, event);
+        if self.has_budget() {
+            self.charge(host, effects.iter().map(cost::of_effect).sum());
+            // Q4 is about hosts that have the time to answer.
+            self.check.gaps.on_hang(host, self.time);
+        }
         for effect in self.gate_effects(host, effects) {
             self.execute(host, effect);
         }
@@ -467,7 +483,7 @@ impl World {
         self.check.on_start(self.time, host, &self.hosts[host].identity);
         self.check.on_seat_start(self.time, &self.hosts[host]);
         self.join_participants(host);
-        self.handle(host, Event::Start);
+        self.handle_now(host, Event::Start);
         self.adopt(host);
         self.start_replica(host);
         let seeds = self.seeds.iter().flat_map(|&seed| self.addresses(seed));
@@ -500,6 +516,7 @@ impl World {
     fn stop(&mut self, host: usize) {
         self.hosts[host].node = None;
         self.hosts[host].paused = None;
+        self.hosts[host].backlog.clear();
         if std::mem::take(&mut self.hosts[host].suspended) {
             self.wake_runner(host);
         }
@@ -578,7 +595,7 @@ impl World {
             self.wake_runner(host);
         }
         for event in waiting {
-            self.handle(host, event);
+            self.handle_now(host, event);
         }
     }
 

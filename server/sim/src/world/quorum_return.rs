@@ -45,7 +45,7 @@ struct Conditions {
     informed: Vec<bool>,
     /// Pairs that cannot work together.
     cut_pairs: BTreeSet<(usize, usize)>,
-    /// Whether a network is slow or loses frames.
+    /// Whether a network is slow or loses frames, or agents wait for processors.
     is_degraded: bool,
     /// Whether any agent that runs is part of a cluster.
     formed: bool,
@@ -118,7 +118,7 @@ impl World {
             disks: self.hosts.iter().map(|host| host.sync_time.1).collect(),
             informed: (0..self.hosts.len()).map(|host| self.knows_voters(host)).collect(),
             cut_pairs: pairs.filter(|&(a, b)| is_cut(a, b)).collect(),
-            is_degraded: self.network.is_degraded(),
+            is_degraded: self.network.is_degraded() || self.has_budget(),
             formed: self.hosts.iter().any(|host| host.node.as_ref().is_some_and(|node| node.cluster().is_some())),
             voters: self.voters(),
         }
