@@ -2,6 +2,7 @@
 
 use std::{
     ffi::OsStr,
+    fs,
     os::unix::{ffi::OsStrExt as _, fs::MetadataExt as _},
     path::{Path, PathBuf},
 };
@@ -10,7 +11,7 @@ use procfs::process::Process;
 
 use crate::{
     launch::RunId,
-    process::{ProcessId, ProcessTable},
+    process::{ProcessId, Stat},
     run_record::RunRecord,
 };
 
@@ -32,7 +33,11 @@ pub(crate) fn find_runners(root: &Path) -> Vec<(PathBuf, RunRecord)> {
         file_id(&runner_parent).filter(|id| file_id(&parent) == Some(*id))?;
         Some((root.join(folder.file_name()?), RunRecord::of_runner(run, runner).ok()?))
     };
-    ProcessTable::read().iter().flat_map(ProcessTable::all).filter_map(|stat| find(stat.id())).collect()
+    let pids =
+        fs::read_dir("/proc").into_iter().flatten().filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
+    let is_named =
+        |pid: &i32| fs::read_to_string(format!("/proc/{pid}/comm")).is_ok_and(|name| name.trim_end() == RUNNER_NAME);
+    pids.filter(is_named).filter_map(|pid| find(Stat::read(pid)?.id())).collect()
 }
 
 /// Returns the device and the inode of a file.
@@ -42,8 +47,7 @@ pub(crate) fn file_id(path: &Path) -> Option<(u64, u64)> {
 
 fn read_runner(process: ProcessId) -> Option<(PathBuf, RunId)> {
     let process = Process::new(process.pid).ok()?;
-    process.stat().ok().filter(|stat| stat.comm == RUNNER_NAME)?;
-    // Any user can give a process this name. The owner of the `/proc` entry does not show the user, since it is root
+    // Any user can give a process the name of a runner. The owner of the `/proc` entry does not show the user, since it is root
     // for a setuid program.
     process.status().ok().filter(|status| status.ruid == rustix::process::getuid().as_raw())?;
     let environment = process.environ().ok()?;

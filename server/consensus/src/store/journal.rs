@@ -65,6 +65,16 @@ impl Journal {
         (self.file, self.capacity) = (Some(file), capacity);
     }
 
+    /// Writes all unused bytes of the file, so that no later write has to allocate space. On failure, the space is given back.
+    pub(super) fn allocate(&self) -> io::Result<()> {
+        let Some(file) = &self.file else { return Ok(()) };
+        let write = |offset| file.write(offset, &ZEROS[..ZEROS.len().min((self.capacity - offset) as usize)]);
+        let written =
+            (self.offset..self.capacity).step_by(ZEROS.len()).try_for_each(write).and_then(|()| file.sync_data());
+        Ok(written
+            .or_else(|error| file.set_len(self.offset).and_then(|()| file.set_len(self.capacity)).and(Err(error)))?)
+    }
+
     /// Stops using the file. New entries are then synced in the database itself.
     pub(super) fn close(&mut self) {
         self.file = None;
@@ -125,12 +135,9 @@ impl Journal {
     }
 }
 
-/// Creates an empty journal. All its bytes are written, so that no later write has to allocate space.
+/// Creates an empty journal, which takes no space yet.
 pub(super) fn initialize(file: &dyn StorageBackend, capacity: u64) -> io::Result<()> {
     file.set_len(capacity)?;
-    for offset in (0..capacity).step_by(ZEROS.len()) {
-        file.write(offset, &ZEROS[..ZEROS.len().min((capacity - offset) as usize)])?;
-    }
     Ok(file.sync_data()?)
 }
 

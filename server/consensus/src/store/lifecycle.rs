@@ -26,7 +26,8 @@ impl Disk {
 
     /// Enters a cluster, with an empty log.
     pub(crate) fn enter(&self, era: u64, cluster: ClusterUid) -> io::Result<()> {
-        self.reset(era, |write| put_cluster(write, cluster))
+        self.reset(era, |write| put_cluster(write, cluster))?;
+        self.allocate_journal()
     }
 
     /// Leaves the cluster.
@@ -52,7 +53,8 @@ impl Disk {
                 table::put_meta(&mut table, PURGED, last)?;
             }
             Ok(())
-        })
+        })?;
+        self.allocate_journal()
     }
 
     fn reset(&self, era: u64, initialize: impl FnOnce(&WriteTransaction) -> Result<(), StoreError>) -> io::Result<()> {

@@ -212,7 +212,18 @@ impl Disk {
                 return Ok(());
             }
         }
-        self.write(|_| Ok(()))
+        self.write(|_| Ok(()))?;
+        if self.cluster()?.is_some() { self.allocate_journal() } else { Ok(()) }
+    }
+
+    /// Gives the journal its space. Only a voter needs that, so most nodes of a large cluster start without writing megabytes.
+    fn allocate_journal(&self) -> io::Result<()> {
+        if self.source.folder().is_none() {
+            return Ok(());
+        }
+        let Err(why) = lock(&self.journal).allocate() else { return Ok(()) };
+        tracing::warn!(%why, "the cluster database has no journal: writes take longer");
+        self.checkpoint()
     }
 
     /// Returns unused space to the file system, if the file is much larger than `needed_bytes` bytes. Returns false if that must wait.
