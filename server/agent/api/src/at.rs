@@ -17,6 +17,7 @@ use tower::{
 };
 
 use super::{
+    outlet::OutletLayer,
     permits::PermitLayer,
     services::services,
     shared::{context::Context, deadline::DeadlineLayer, error::ApiError},
@@ -113,6 +114,7 @@ pub fn level_service(context: &Arc<Context>, above: Option<(Vec<String>, ApiServ
             .layer(PermitLayer(Arc::clone(context)))
             .layer(router)
             .layer(DeadlineLayer)
+            .layer(OutletLayer(Arc::clone(&context.output)))
             .service(services(context)),
     )
 }

@@ -12,6 +12,7 @@ use tower::{ServiceBuilder, ServiceExt, service_fn, util::BoxCloneSyncService};
 use super::{
     at::{ApiService, LevelRouterLayer},
     intake::RequestLimitLayer,
+    outlet::OutletLayer,
     permits::PermitLayer,
     services::services,
     shared::context::Context,
@@ -21,7 +22,8 @@ use super::{
 /// Builds the agent's own services, restricted to the calls that the page may make.
 pub fn page_service(context: &Arc<Context>, intake: RequestLimitLayer, router: LevelRouterLayer) -> ApiService {
     let layers = ServiceBuilder::new().layer(GrpcWebLayer::new()).layer(intake).layer(StalenessLayer(context.clone()));
-    let service = layers.layer(PermitLayer(context.clone())).layer(router).service(services(context));
+    let layers = layers.layer(PermitLayer(context.clone())).layer(router);
+    let service = layers.layer(OutletLayer(context.output.clone())).service(services(context));
     BoxCloneSyncService::new(service_fn(move |mut request: Request<Body>| {
         let service = service.clone();
         async move {

@@ -24,9 +24,11 @@ mod listener;
 mod lock;
 mod membership;
 mod name;
+mod outlet;
 mod permits;
 mod quorum;
 mod recovery;
+mod reflection;
 mod role;
 mod services;
 mod session;
@@ -47,7 +49,6 @@ pub use intake::{RequestLimitLayer, Reservation};
 pub use listener::{serve_connections, server_builder};
 use quorate_agent_tls::ApiTls;
 use quorate_agent_transport::{ConnectionLimits, ListenSockets};
-use quorate_proto::FILE_DESCRIPTOR_SET;
 pub use shared::{
     context::{AgentInfo, Caller, Context, WatchSlot},
     deadline::DeadlineLayer,
@@ -57,10 +58,7 @@ pub use shared::{
 };
 use tonic_web::GrpcWebLayer;
 
-use self::services::{SERVICES, services};
-
-/// The standard health service.
-const HEALTH_SERVICE: &str = "grpc.health.v1.Health";
+use self::services::services;
 
 /// The layers that each call passes before it reaches a service.
 #[derive(Clone, Debug)]
@@ -87,15 +85,6 @@ pub async fn serve(
     keepalive: Duration,
 ) -> Result<(), String> {
     let (health, reporter) = health::service().await;
-    let reflection = || {
-        let services = SERVICES.into_iter().chain([HEALTH_SERVICE]);
-        let builder = tonic_reflection::server::Builder::configure()
-            .register_encoded_file_descriptor_set(FILE_DESCRIPTOR_SET)
-            // With the types of error details, generic clients print reasons as text.
-            .register_encoded_file_descriptor_set(tonic_types::pb::FILE_DESCRIPTOR_SET)
-            .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET);
-        services.fold(builder, tonic_reflection::server::Builder::with_service_name)
-    };
     let routes = server_builder(keepalive, 0)
         // This layer comes first, because gRPC-Web looks like native gRPC after the next one.
         .layer(layers.allowed_hosts)
@@ -105,10 +94,11 @@ pub async fn serve(
         .layer(staleness::StalenessLayer(Arc::clone(&context)))
         .layer(permits::PermitLayer(Arc::clone(&context)))
         .layer(layers.level_router)
+        .layer(outlet::OutletLayer(Arc::clone(&context.output)))
         .add_routes(services(&context))
         .add_service(health)
-        .add_service(reflection().build_v1().map_err(|error| error.to_string())?)
-        .add_service(reflection().build_v1alpha().map_err(|error| error.to_string())?);
+        .add_service(reflection::v1())
+        .add_service(reflection::v1alpha());
 
     let reporting = tokio::spawn(health::report_status(reporter, Arc::clone(&context)));
     let stopping = context.stopping.clone();

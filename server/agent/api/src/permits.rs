@@ -9,7 +9,7 @@ use std::{
 
 use futures_util::future::{BoxFuture, Either};
 use http_body_util::{BodyExt, StreamBody};
-use hyper::{Request, Response, body::Frame};
+use hyper::{Request, Response};
 use quorate_agent_access::{AccessError, Method, Permit};
 use quorate_agent_host::scheduling;
 use quorate_agent_transport::SocketInfo;
@@ -24,6 +24,7 @@ use super::{
     shared::{
         context::{Caller, Context},
         error::ApiError,
+        watch::trailers,
     },
 };
 
@@ -138,8 +139,7 @@ fn while_allowed(mut body: Body, permit: Permit) -> Body {
                 Ok(()) => AccessError::NoRules,
                 Err(error) => error,
             };
-            let mut trailers = hyper::HeaderMap::new();
-            yield Status::from(ApiError::from(error)).add_header(&mut trailers).map(|()| Frame::trailers(trailers));
+            yield trailers(ApiError::from(error).into());
             return;
         }
     }))

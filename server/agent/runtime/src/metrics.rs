@@ -157,6 +157,7 @@ metric_set! {
     /// The metrics of the agent's listeners, disk and timers.
     struct AgentMetrics {
         watchers: Gauge = "Open watch streams",
+        driver_step_seconds.0: Seconds = "Time that the event loop took for one event",
         persist_seconds.0: Seconds = "Time to make state durable",
         self_distrust: Gauge = "How far the node distrusts its own timers, 0 to 8",
         persist_failures: Counter = "Failed tries to make state durable",
@@ -308,6 +309,11 @@ impl Metrics {
     #[must_use]
     pub fn access(&self) -> &AccessMetrics {
         &self.0.access
+    }
+
+    /// Records the time that the driver took for one event.
+    pub fn record_step(&self, duration: Duration) {
+        self.0.agent.driver_step_seconds.0.observe(duration.as_secs_f64());
     }
 
     /// Sets the number of open watch streams.

@@ -1,6 +1,9 @@
 //! Samples the metrics of a node that have no events of their own: links, voters, services, and how near it is to its limits.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use quorate_agent_transport::Traffic;
 use quorate_core::{
@@ -37,9 +40,16 @@ impl Metrics {
     /// # Errors
     /// [`HandleError`] when its driver has ended.
     pub async fn sample_node(&self, handle: &Handle, traffic: &Traffic) -> Result<QuorumStatus, HandleError> {
-        let (nodes, quorum, distrust) = (handle.nodes().await?, handle.quorum().await?, handle.distrust().await?);
+        let quorum = handle.quorum().await?;
+        let mut names: BTreeSet<_> = quorum.voters.iter().map(|voter| voter.name.clone()).collect();
+        let read = move |node: NodeReader<'_>| {
+            names.extend(node.linked_nodes().cloned());
+            let nodes: Vec<_> = names.iter().filter_map(|name| node.node(node.now(), name)).collect();
+            (nodes, node.distrust(), load(&node))
+        };
+        let (nodes, distrust, load) = handle.inspect(read).await?;
         self.record_sample(&nodes, &quorum, distrust, traffic);
-        self.record_load(&handle.inspect(|node| load(&node)).await?);
+        self.record_load(&load);
         Ok(quorum)
     }
 

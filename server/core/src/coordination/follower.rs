@@ -6,29 +6,20 @@ use alloc::vec::Vec;
 use super::{
     Coordination,
     effect::{Out, send_to},
-    replica::Replica,
-    request_ids::RequestIds,
-    state::Record,
+    leader::MAX_IN_FLIGHT,
+    snapshot::{IncomingSnapshot, OutgoingSnapshot},
 };
 use crate::{
     types::{Epoch, Identity, Instant, Revision},
     wire::{Answer, Batch, CoordinationMessage, Denial, LogState, SnapshotChunk},
 };
 
-/// A snapshot of the state that is being received.
-#[derive(Clone, Hash, Debug, Default)]
-pub struct IncomingSnapshot {
-    next_chunk: u32,
-    records: Vec<Record>,
-    request_ids: RequestIds,
-}
-
 impl Coordination {
     /// Sends a new primary the state of this node's log, and promises to accept no entry of an earlier epoch.
     pub(super) fn on_get_log_state(&mut self, from: &Identity, epoch: Epoch, out: Out<'_>) {
         if self.is_current_primary(from, epoch) {
             self.promised = epoch;
-            self.incoming = None;
+            (self.incoming, self.outgoing) = (None, None);
             let log_state = self.own_log_state();
             out.push(send_to(&from.name, CoordinationMessage::LogState { epoch, state: log_state }));
         }
@@ -77,12 +68,9 @@ impl Coordination {
         let Some(incoming) = self.incoming.as_mut().filter(|incoming| incoming.next_chunk == chunk.number) else {
             return;
         };
-        incoming.next_chunk += 1;
-        incoming.records.extend(chunk.records.iter().cloned());
-        chunk.request_ids.iter().for_each(|digest| incoming.request_ids.insert(now, *digest));
-        if chunk.last {
-            let IncomingSnapshot { records, request_ids, .. } = self.incoming.take().unwrap_or_default();
-            self.replace_replica(Replica { request_ids, ..Replica::restore(now, records, chunk.committed) }, out);
+        incoming.add_chunk(now, chunk);
+        if let Some(incoming) = self.incoming.take_if(|_| chunk.last) {
+            self.replace_replica(incoming.finish(chunk.committed), out);
         }
         // Chunks before the last one are acknowledged with revision 0.
         let revision =
@@ -118,11 +106,31 @@ impl Coordination {
             return;
         }
         let Some(replica) = &self.replica else { return };
-        let mut position = after.filter(|after| *after >= replica.log.start()).unwrap_or_else(|| {
-            let chunks = super::leader::snapshot_chunks(epoch, replica, replica.records(now));
-            out.extend(chunks.map(|chunk| send_to(&from.name, CoordinationMessage::Snapshot(chunk))));
-            replica.state.revision()
-        });
+        match after.filter(|after| *after >= replica.log.start()) {
+            Some(after) => self.send_fetched_entries(from, epoch, after, out),
+            None => {
+                self.outgoing = Some((OutgoingSnapshot::new(now, epoch, replica), replica.state.revision()));
+                (0..MAX_IN_FLIGHT).for_each(|_| self.send_fetched_chunk(from, epoch, out));
+            }
+        }
+    }
+
+    /// Sends the primary the next chunk of the snapshot that it fetches, if there is one. The entries follow the last.
+    pub(super) fn send_fetched_chunk(&mut self, from: &Identity, epoch: Epoch, out: Out<'_>) {
+        let is_for_primary = self.is_current_primary(from, epoch);
+        let (Some((snapshot, _)), Some(replica), true) = (&mut self.outgoing, &self.replica, is_for_primary) else {
+            return;
+        };
+        let (chunk, _) = snapshot.next_chunk(&replica.request_ids);
+        let ended = self.outgoing.take_if(|_| chunk.last);
+        out.push(send_to(&from.name, CoordinationMessage::Snapshot(chunk)));
+        if let Some((_, revision)) = ended {
+            self.send_fetched_entries(from, epoch, revision, out);
+        }
+    }
+
+    fn send_fetched_entries(&self, from: &Identity, epoch: Epoch, mut position: Revision, out: Out<'_>) {
+        let Some(replica) = &self.replica else { return };
         while let Some(entries) = replica.log.batch(position, replica.log.end().0).filter(|entries| !entries.is_empty())
         {
             let next = entries.last().map_or(position, |last| last.revision);

@@ -1,6 +1,6 @@
 //! Bounded history of recent coordination changes, for watchers that resume (L1).
 
-use alloc::{collections::VecDeque, vec::Vec};
+use alloc::collections::VecDeque;
 
 use super::state::{BarrierStep, StateChange, StateEvent};
 use crate::types::Revision;
@@ -28,35 +28,39 @@ impl History {
     /// Adds the changes of one entry.
     pub fn extend(&mut self, changes: &[StateChange]) {
         for change in changes {
-            self.bytes += bytes(change);
+            self.bytes += change.bytes();
             self.changes.push_back(change.clone());
         }
         while self.changes.len() > MAX_CHANGES || self.bytes > MAX_BYTES {
             let Some(first) = self.changes.pop_front() else { return };
             self.since = self.since.max(first.revision);
-            self.bytes -= bytes(&first);
+            self.bytes -= first.bytes();
         }
     }
 
     /// The changes after this revision, in order; none if they were dropped.
     #[must_use]
-    pub fn after_revision(&self, revision: Revision) -> Option<Vec<StateChange>> {
+    pub fn after_revision(&self, revision: Revision) -> Option<impl Iterator<Item = &StateChange>> {
         if revision < self.since {
             return None;
         }
         let first = self.changes.partition_point(|change| change.revision <= revision);
-        Some(self.changes.range(first..).cloned().collect())
+        Some(self.changes.range(first..))
     }
 }
 
-fn bytes(change: &StateChange) -> usize {
-    match &change.event {
-        StateEvent::Bound(binding) | StateEvent::Unbound { binding, .. } => 192 + binding.value.len(),
-        StateEvent::Barrier {
-            step: BarrierStep::Released(outcome) | BarrierStep::Completed(outcome) | BarrierStep::Aborted(outcome),
-            ..
-        } => outcome.bytes(),
-        _ => 128,
+impl StateChange {
+    /// Returns the approximate size in bytes.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        match &self.event {
+            StateEvent::Bound(binding) | StateEvent::Unbound { binding, .. } => 192 + binding.value.len(),
+            StateEvent::Barrier {
+                step: BarrierStep::Released(outcome) | BarrierStep::Completed(outcome) | BarrierStep::Aborted(outcome),
+                ..
+            } => outcome.bytes(),
+            _ => 128,
+        }
     }
 }
 
@@ -78,9 +82,9 @@ mod tests {
         let mut history = History::after(Revision(3));
         history.extend(&[change(4), change(6)]);
         assert!(history.after_revision(Revision(2)).is_none());
-        assert_eq!(history.after_revision(Revision(3)).unwrap().len(), 2);
-        assert_eq!(history.after_revision(Revision(5)).unwrap(), [change(6)]);
-        assert_eq!(history.after_revision(Revision(9)).unwrap(), []);
+        assert_eq!(history.after_revision(Revision(3)).unwrap().count(), 2);
+        assert!(history.after_revision(Revision(5)).unwrap().eq([&change(6)]));
+        assert_eq!(history.after_revision(Revision(9)).unwrap().next(), None);
         let pairs: alloc::vec::Vec<StateChange> =
             (7..MAX_CHANGES as u64 + 6).flat_map(|revision| [change(revision), change(revision)]).collect();
         history.extend(&pairs);

@@ -20,7 +20,7 @@ impl State {
     /// Returns the session and the names of the agent of this start of a node.
     #[must_use]
     pub fn holdings(&self, member: &Identity) -> Option<Holdings> {
-        let session = self.sessions().filter(|session| session.member.as_ref() == Some(member)).last()?;
+        let session = self.agent_session(member)?;
         let token = |path: &Path| self.name(path.as_str())?.holders.get(&session.id).map(|holder| holder.token);
         let names = session.names.iter().map(|path| (path.clone(), token(path))).collect();
         Some(Holdings { session: session.id, names })

@@ -8,7 +8,7 @@
 //! ```
 
 use alloc::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::{BTreeMap, BTreeSet},
     sync::Arc,
     vec::Vec,
 };
@@ -19,27 +19,27 @@ use super::{
     longest_ttl::TtlTracker,
     replica::Replica,
     replica_choice::{ReplicaChoice, decide},
-    state::{Clock, Record, State},
+    snapshot::{MAX_CHUNK_BYTES, OutgoingSnapshot},
+    state::{Clock, State},
 };
 use crate::{
     quorum::tally::{Configs, has_majority, majority_value},
     types::{Duration, Epoch, Grant, Identity, Instant, NodeId, NodeName, Revision},
-    wire::{
-        Answer, Batch, Begin, CoordinationMessage, Denial, EntryKind, Head, LogState, Participant, Request,
-        SnapshotChunk,
-    },
+    wire::{Answer, Batch, Begin, CoordinationMessage, Denial, EntryKind, Head, LogState, Participant, Request},
 };
 
 /// Maximum number of batches, or snapshot chunks, in flight to one member. Further entries wait and are sent
 /// together.
-const MAX_IN_FLIGHT: u32 = 2;
+pub(super) const MAX_IN_FLIGHT: u32 = 2;
 /// Pause between two rounds of updates to the non-voters, for each non-voter. A round costs the primary about half of
 /// this, so updates take at most half of its time, however many non-voters there are.
 const ROUND_INTERVAL_PER_NODE: Duration = Duration::from_micros(200);
 /// Longest pause between two rounds of updates to the non-voters.
 const MAX_ROUND_INTERVAL: Duration = Duration::from_millis(50);
-/// Approximate maximum size of a snapshot chunk, in bytes.
-const MAX_CHUNK_BYTES: usize = 256 * 1024;
+/// Number of changes after which further expired timers wait for the next step (L2).
+const MAX_EXPIRED_CHANGES: usize = 512;
+/// Pause before that step, in which the members catch up.
+const EXPIRY_PAUSE: Duration = Duration::from_millis(5);
 
 /// The state of this node as the primary.
 #[derive(Clone, Hash, Debug)]
@@ -100,8 +100,8 @@ struct Follower {
     last_requested: Revision,
     /// Batches and snapshot chunks that the member has not acknowledged.
     in_flight: u32,
-    /// Snapshot chunks that are still to be sent.
-    chunks: VecDeque<SnapshotChunk>,
+    /// The snapshot that the member is being sent.
+    snapshot: Option<OutgoingSnapshot>,
 }
 
 impl Follower {
@@ -115,7 +115,26 @@ impl Follower {
             known_committed,
             last_requested,
             in_flight: 0,
-            chunks: VecDeque::new(),
+            snapshot: None,
+        }
+    }
+
+    /// Begins to send the whole state.
+    fn start_snapshot(&mut self, now: Instant, epoch: Epoch, replica: &Replica) {
+        (self.snapshot, self.sent) = (Some(OutgoingSnapshot::new(now, epoch, replica)), replica.state.revision());
+    }
+
+    /// Sends chunks of the snapshot, until `budget` has no bytes left.
+    fn send_snapshot(&mut self, replica: &Replica, budget: &mut usize, out: Out<'_>) {
+        while self.in_flight < MAX_IN_FLIGHT
+            && *budget > 0
+            && let Some(snapshot) = &mut self.snapshot
+        {
+            let (chunk, bytes) = snapshot.next_chunk(&replica.request_ids);
+            *budget = budget.saturating_sub(bytes);
+            self.in_flight += 1;
+            self.snapshot.take_if(|_| chunk.last);
+            out.push(send_to(&self.identity.name, CoordinationMessage::Snapshot(chunk)));
         }
     }
 
@@ -161,24 +180,6 @@ struct SendParams<'a> {
     last: Revision,
     /// Maximum number of batches in flight.
     window: u32,
-}
-
-/// Splits the records of a replica, and its ids of requests, into the chunks of a snapshot.
-pub fn snapshot_chunks(epoch: Epoch, replica: &Replica, records: Vec<Record>) -> impl Iterator<Item = SnapshotChunk> {
-    let (mut chunks, mut records) = (Vec::new(), records.into_iter().peekable());
-    let mut ids = replica.request_ids.iter().peekable();
-    while records.peek().is_some() || ids.peek().is_some() {
-        let (mut size, mut chunk) = (0, Vec::new());
-        while let Some(record) = records.next_if(|next| chunk.is_empty() || size + next.bytes() <= MAX_CHUNK_BYTES) {
-            size += record.bytes();
-            chunk.push(record);
-        }
-        let request_ids = ids.by_ref().take(MAX_CHUNK_BYTES.saturating_sub(size) / size_of::<u64>()).collect();
-        let (number, last) = (chunks.len() as u32, records.peek().is_none() && ids.peek().is_none());
-        let (records, committed) = (chunk.into(), replica.committed);
-        chunks.push(SnapshotChunk { epoch, number, last, records, request_ids, committed });
-    }
-    chunks.into_iter()
 }
 
 impl Leader {
@@ -404,10 +405,7 @@ impl Coordination {
                     follower.acked = start.max(acked);
                 }
             }
-            None => {
-                follower.chunks = snapshot_chunks(epoch, replica, replica.records(now)).collect();
-                follower.sent = replica.state.revision();
-            }
+            None => follower.start_snapshot(now, epoch, replica),
         }
     }
 
@@ -442,11 +440,12 @@ impl Coordination {
         }
     }
 
-    /// Handles the timer for the next round of updates to the non-voters.
+    /// Handles the timer for the next round: updates to the non-voters, and the work that an earlier step has left.
     pub fn on_round(&mut self, now: Instant, out: Out<'_>) {
         if let Some(Leader { stage: Stage::Serving(serving), .. }) = &mut self.leader {
             serving.round.armed = false;
-            self.replicate(now, out);
+            self.expire_timers(now, out);
+            self.advance_commit(now, out);
         }
     }
 
@@ -457,15 +456,17 @@ impl Coordination {
         };
         let (epoch, me) = (grant.epoch, grant.primary.id);
         let is_round_due = serving.round.next <= now;
+        // Snapshots take turns.
+        let mut snapshot_budget = MAX_CHUNK_BYTES;
         let (mut round_sent, mut is_behind, mut non_voters) = (false, false, 0);
         for (name, follower) in serving.followers.iter_mut().filter(|(_, follower)| follower.has_reported) {
-            while follower.in_flight < MAX_IN_FLIGHT
-                && let Some(chunk) = follower.chunks.pop_front()
-            {
-                follower.in_flight += 1;
-                out.push(send_to(name, CoordinationMessage::Snapshot(chunk)));
+            // The log has moved on without this member.
+            if follower.snapshot.is_none() && follower.sent < replica.log.start() {
+                follower.start_snapshot(now, epoch, replica);
             }
-            if !follower.chunks.is_empty() {
+            follower.send_snapshot(replica, &mut snapshot_budget, out);
+            if follower.snapshot.is_some() {
+                is_behind |= follower.in_flight < MAX_IN_FLIGHT;
                 continue;
             }
             let commits_on_receipt = has_majority(configs, |id| *id == me || *id == follower.identity.id);
@@ -494,7 +495,7 @@ impl Coordination {
             serving.round.next = now + (ROUND_INTERVAL_PER_NODE * non_voters).min(MAX_ROUND_INTERVAL);
         }
         if is_behind && !core::mem::replace(&mut serving.round.armed, true) {
-            out.push(Effect::ArmRound { at: serving.round.next });
+            out.push(Effect::ArmRound { at: serving.round.next.max(now) });
         }
     }
 
@@ -587,22 +588,31 @@ impl Coordination {
     /// Periodic work: appends entries for expired timers, and repeats requests for log states.
     pub(super) fn tick(&mut self, now: Instant, is_view_current: bool, out: Out<'_>) {
         let Some(leader) = &self.leader else { return };
-        let epoch = leader.grant.epoch;
         let is_serving = matches!(leader.stage, Stage::Serving(_));
         self.request_log_states(out);
         if !is_serving {
             return self.choose_replica(now, is_view_current, out);
         }
-        let Some(replica) = &mut self.replica else { return };
-        for key in replica.timers.due(now) {
+        self.expire_timers(now, out);
+        self.check_longest_ttl(now);
+        self.advance_commit(now, out);
+    }
+
+    /// Appends entries for expired timers. If they are many, the next round goes on.
+    fn expire_timers(&mut self, now: Instant, out: Out<'_>) {
+        let Some(epoch) = self.leader.as_ref().and_then(Leader::serving_epoch) else { return };
+        let mut changes = 0;
+        while changes < MAX_EXPIRED_CHANGES {
             let Some(replica) = &mut self.replica else { return };
+            let Some(key) = replica.timers.pop_due(now) else { return };
+            changes += 1;
             if let Some(kind) = replica.expiry_entry(key) {
                 let (entry, applied) = replica.propose(now, epoch, kind, &self.limits);
+                changes += applied.changes.len();
                 self.queue_result(&entry, applied);
             }
         }
-        self.check_longest_ttl(now);
-        self.advance_commit(now, out);
+        out.push(Effect::ArmRound { at: now + EXPIRY_PAUSE });
     }
 }
 

@@ -96,8 +96,7 @@ impl Coordination {
         let (Some(leader), Some(replica)) = (&mut self.leader, &self.replica) else { return };
         // A new primary may undo the uncommitted end of a session, so look only at a fully committed state.
         if replica.is_committed() && !replica.state.is_held_off() {
-            let ttls = || replica.state.sessions().map(|session| session.ttl).max();
-            leader.ttl_tracker.lower_if_due(now, self.longest_ttl, ttls);
+            leader.ttl_tracker.lower_if_due(now, self.longest_ttl, || replica.state.longest_ttl());
         }
     }
 }

@@ -30,7 +30,11 @@ mod request_ids;
 mod requests;
 mod rules;
 mod saved;
+mod shared_map;
+mod snapshot;
 pub mod state;
+#[cfg(test)]
+mod tests;
 mod timers;
 
 use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
@@ -40,20 +44,22 @@ pub use holdings::Holdings;
 pub use leader::LeaderConfig;
 pub use saved::{LogChange, LogMark, SavedLog};
 pub use state::{AbortReason, EndCause, Record, State, StateChange, StateEvent};
+pub use timers::RemainingTimes;
 
 use crate::{
     access::{AccessMode, AccessState},
     quorum::tally::Configs,
     settings::{Limits, Settings},
-    types::{ClusterUid, Duration, Epoch, Grant, Identity, Incarnation, Instant, Path, Revision, SessionId, Token},
+    types::{ClusterUid, Duration, Epoch, Grant, Identity, Incarnation, Instant, Path, Revision, Token},
     wire::{Answer, CoordinationMessage, Denial, Done, Entry, EntryKind, LimitKind, LogState, Request},
 };
 use effect::Out;
-use follower::IncomingSnapshot;
 use leader::Leader;
 use replica::Replica;
 use requests::PendingRequests;
+use snapshot::{IncomingSnapshot, OutgoingSnapshot};
 use state::Applied;
+use timers::Timers;
 
 /// The coordination layer of a node.
 #[derive(Clone, Hash, Debug)]
@@ -83,6 +89,8 @@ pub struct Coordination {
     published_epoch: Epoch,
     /// A snapshot of the state that is being received.
     incoming: Option<IncomingSnapshot>,
+    /// A snapshot that a new primary fetches, and its revision.
+    outgoing: Option<(OutgoingSnapshot, Revision)>,
     leader: Option<Leader>,
     requests: PendingRequests,
     /// Whether this node is a seat: it represents a site in a cluster of sites, and may move to another machine.
@@ -118,6 +126,7 @@ impl Coordination {
             unpublished: VecDeque::new(),
             published_epoch: Epoch::default(),
             incoming: None,
+            outgoing: None,
             leader: None,
             requests: PendingRequests::after(settings.first_number()),
             is_seat: settings.seat.is_some(),
@@ -140,8 +149,7 @@ impl Coordination {
         if is_same && self.leader.is_some() == config.is_some() {
             return;
         }
-        self.leader = None;
-        self.incoming = None;
+        (self.leader, self.incoming, self.outgoing) = (None, None, None);
         self.grant = grant.cloned();
         if let Some(replica) = &mut self.replica {
             replica.timers.pause(now);
@@ -158,7 +166,7 @@ impl Coordination {
     /// discarded.
     pub fn on_cluster(&mut self, cluster: ClusterUid, out: Out<'_>) {
         if self.cluster.replace(cluster).is_some_and(|previous| previous != cluster) {
-            (self.replica, self.leader, self.incoming) = (None, None, None);
+            (self.replica, self.leader, self.incoming, self.outgoing) = (None, None, None, None);
             self.unpublished.clear();
             self.published_epoch = Epoch::default();
             self.requests.fail_all(&uncertain(Epoch::default(), Revision::default()), out);
@@ -229,6 +237,9 @@ impl Coordination {
             }
             CoordinationMessage::Fetch { epoch, after } => self.on_fetch(now, from, epoch, after, out),
             CoordinationMessage::Entries(batch) => self.on_entries(now, from, &batch, out),
+            CoordinationMessage::Ack { epoch, .. } if self.leader.is_none() => {
+                self.send_fetched_chunk(from, epoch, out)
+            }
             CoordinationMessage::Ack { epoch, revision } => self.on_ack(now, from, epoch, revision, out),
             CoordinationMessage::Snapshot(chunk) => self.on_snapshot_chunk(now, from, &chunk, out),
             CoordinationMessage::Requests { epoch, first_pending, requests } => {
@@ -249,15 +260,15 @@ impl Coordination {
     /// The committed changes after this revision of the state that began with `origin`, in order; none if they are not
     /// known any more.
     #[must_use]
-    pub fn changes_after(&self, origin: Epoch, revision: Revision) -> Option<Vec<StateChange>> {
+    pub fn changes_after(&self, origin: Epoch, revision: Revision) -> Option<impl Iterator<Item = &StateChange>> {
         let replica = self.replica.as_ref().filter(|replica| !replica.replaced && replica.state.origin() == origin)?;
         replica.history.after_revision(revision)
     }
 
-    /// Returns the remaining time of a session, as known here.
+    /// Returns the remaining times of the sessions, as known here.
     #[must_use]
-    pub fn remaining_ttl(&self, now: Instant, session: SessionId) -> Option<Duration> {
-        self.replica.as_ref()?.timers.remaining(now, &timers::TimerKey::Session(session))
+    pub fn remaining_times(&self, now: Instant) -> RemainingTimes {
+        self.replica.as_ref().map_or(&Timers::default(), |replica| &replica.timers).remaining_times(now)
     }
 
     /// How long a name is reserved for former holders, as known here. Without `path`: how long all names are.

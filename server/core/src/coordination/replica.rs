@@ -45,26 +45,9 @@ impl Replica {
         }
     }
 
-    /// Restores a replica from records.
-    pub fn restore(now: Instant, records: Vec<Record>, committed: Revision) -> Self {
-        let mut state = State::default();
-        let mut clocks = Vec::new();
-        for record in records {
-            match record {
-                Record::Clock(clock) => clocks.push(clock),
-                record => state.restore(record),
-            }
-        }
-        let mut replica = Self::new(state, committed);
-        clocks.into_iter().for_each(|clock| replica.timers.start(now, clock));
-        replica
-    }
-
     /// Returns the replica as records, each timer with its remaining time.
     pub fn records(&self, now: Instant) -> Vec<Record> {
-        let mut records = self.state.records();
-        records.extend(self.timers.running(now, &self.state).into_iter().map(Record::Clock));
-        records
+        self.state.records().chain(self.timers.remaining_times(now).map(Record::Clock)).collect()
     }
 
     /// Returns how far the replica goes.
@@ -215,7 +198,7 @@ mod tests {
 
     use super::{Replica, State};
     use crate::{
-        coordination::leader::snapshot_chunks,
+        coordination::snapshot::OutgoingSnapshot,
         settings::Limits,
         types::{Duration, Epoch, Instant, NodeName, Path, Revision, Secret, SessionId},
         wire::{Act, Denial, Departure, Done, Entrance, Entry, EntryKind, Opening, Parties, Plan, Request},
@@ -244,8 +227,8 @@ mod tests {
             [0, 69, 70].map(|number| replica.check_request_id(&bind(number))),
             [Err(Denial::Forgotten), Ok(()), Ok(())]
         );
-        let chunks = snapshot_chunks(Epoch(1), &replica, replica.records(Instant::ZERO));
-        assert_eq!(chunks.map(|chunk| chunk.request_ids.len()).sum::<usize>(), 6);
+        let (chunk, _) = OutgoingSnapshot::new(Instant::ZERO, Epoch(1), &replica).next_chunk(&replica.request_ids);
+        assert_eq!((chunk.request_ids.len(), chunk.last), (6, true));
         for (seconds, is_refused) in [(89, true), (91, false)] {
             replica.request_ids.expire(Instant::ZERO + Duration::from_secs(seconds));
             assert_eq!(replica.check_request_id(&bind(0)).is_err(), is_refused);

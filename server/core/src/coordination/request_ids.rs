@@ -51,7 +51,8 @@ impl RequestIds {
         self.all.len()
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = u64> {
-        self.all.iter().copied()
+    /// Returns the digests from this one on, in ascending order.
+    pub fn iter_from(&self, first: u64) -> impl Iterator<Item = u64> {
+        self.all.range(first..).copied()
     }
 }

@@ -120,7 +120,7 @@ impl PendingRequests {
         let capacity = match limit_in_flight {
             true if in_flight >= BATCH_THRESHOLD && self.unsent.len() < BATCH_THRESHOLD => 0,
             true => MAX_IN_FLIGHT.saturating_sub(in_flight),
-            false => usize::MAX,
+            false => MAX_IN_FLIGHT,
         };
         let numbers: Vec<u64> = self.unsent.iter().copied().take(capacity).collect();
         let mut taken = Vec::with_capacity(numbers.len());

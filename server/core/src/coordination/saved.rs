@@ -3,7 +3,7 @@
 
 use alloc::{sync::Arc, vec::Vec};
 
-use super::{Coordination, replica::Replica, state::Record};
+use super::{Coordination, snapshot::IncomingSnapshot, state::Record};
 use crate::{
     types::{Epoch, Instant, Revision},
     wire::Entry,
@@ -118,7 +118,9 @@ impl Coordination {
     /// Restores the replica from a stored log. Its timers resume with the next grant.
     pub fn resume(&mut self, now: Instant, saved: Option<SavedLog>) {
         let Some(saved) = saved else { return };
-        let mut replica = Replica::restore(now, saved.records, saved.committed);
+        let mut snapshot = IncomingSnapshot::default();
+        snapshot.add_records(now, saved.records);
+        let mut replica = snapshot.finish(saved.committed);
         saved.entries.iter().for_each(|entry| replica.log.push(entry.clone()));
         replica.timers.pause(now);
         self.published_epoch = replica.log_epoch();

@@ -4,12 +4,9 @@
 //! A member hears of a change later than the primary, so its timers expire later, never earlier. Time without a primary
 //! does not count, since no client can be heard then. Time by which this node itself was late does not count either.
 
-use alloc::{
-    collections::{BTreeMap, BTreeSet},
-    vec::Vec,
-};
+use alloc::collections::BTreeSet;
 
-use super::state::{Clock, State};
+use super::{shared_map::SharedMap, state::Clock};
 use crate::{
     types::{Duration, Instant, Path, Revision, SessionId},
     wire::BarrierTimer,
@@ -31,7 +28,7 @@ pub enum TimerKey {
 /// The timers of a replica. Their deadlines are on a time scale that omits the spans that do not count.
 #[derive(Clone, Hash, Debug, Default)]
 pub struct Timers {
-    deadlines: BTreeMap<TimerKey, Instant>,
+    deadlines: SharedMap<TimerKey, Instant>,
     due: BTreeSet<(Instant, TimerKey)>,
     /// Total time that did not count.
     uncounted: Duration,
@@ -71,14 +68,11 @@ impl Timers {
         }
     }
 
-    /// Removes and returns the expired timers.
-    pub fn due(&mut self, now: Instant) -> Vec<TimerKey> {
-        let (mut due, now) = (Vec::new(), self.counted_time(now));
-        while let Some((_, key)) = self.due.first().filter(|(deadline, _)| *deadline <= now).cloned() {
-            self.stop(&key);
-            due.push(key);
-        }
-        due
+    /// Removes and returns the timer that expired first, if any has.
+    pub fn pop_due(&mut self, now: Instant) -> Option<TimerKey> {
+        let (_, key) = self.due.first().filter(|(deadline, _)| *deadline <= self.counted_time(now)).cloned()?;
+        self.stop(&key);
+        Some(key)
     }
 
     /// Pauses all timers, because there is no primary.
@@ -104,21 +98,9 @@ impl Timers {
         self.deadlines.get(key).map(|deadline| deadline.since(now))
     }
 
-    /// The running timers of a state, with their remaining times.
-    pub fn running(&self, now: Instant, state: &State) -> Vec<Clock> {
-        let now = self.counted_time(now);
-        let clock = |(key, deadline): (&TimerKey, &Instant)| {
-            let remaining = deadline.since(now);
-            match key {
-                TimerKey::Session(id) => state.session(*id).map(|_| Clock::Session(*id, remaining)),
-                TimerKey::Reservation(path, since) => Some(Clock::Delay(path.clone(), *since, remaining)),
-                TimerKey::Barrier(path, generation, timer) => {
-                    Some(Clock::Barrier(path.clone(), *generation, *timer, remaining))
-                }
-                TimerKey::HoldOff => Some(Clock::HoldOff(remaining)),
-            }
-        };
-        self.deadlines.iter().filter_map(clock).collect()
+    /// Returns the remaining times of all timers, in constant time.
+    pub fn remaining_times(&self, now: Instant) -> RemainingTimes {
+        RemainingTimes { deadlines: self.deadlines.clone(), now: self.counted_time(now) }
     }
 
     /// Returns the number of running timers.
@@ -127,10 +109,38 @@ impl Timers {
     }
 }
 
+/// The remaining times of all timers at one moment.
+#[derive(Clone, Hash, Debug)]
+pub struct RemainingTimes {
+    deadlines: SharedMap<TimerKey, Instant>,
+    now: Instant,
+}
+
+impl RemainingTimes {
+    /// Returns the remaining time of a session.
+    #[must_use]
+    pub fn of_session(&self, session: SessionId) -> Option<Duration> {
+        self.deadlines.get(&TimerKey::Session(session)).map(|deadline| deadline.since(self.now))
+    }
+}
+
+impl Iterator for RemainingTimes {
+    type Item = Clock;
+
+    fn next(&mut self) -> Option<Clock> {
+        let (key, deadline) = self.deadlines.pop_first()?;
+        let remaining = deadline.since(self.now);
+        Some(match key {
+            TimerKey::Session(id) => Clock::Session(id, remaining),
+            TimerKey::Reservation(path, since) => Clock::Delay(path, since, remaining),
+            TimerKey::Barrier(path, generation, timer) => Clock::Barrier(path, generation, timer, remaining),
+            TimerKey::HoldOff => Clock::HoldOff(remaining),
+        })
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use alloc::vec;
-
     use super::{TimerKey, Timers};
     use crate::{
         coordination::state::Clock,
@@ -153,9 +163,9 @@ mod tests {
         timers.start(at(0), session(1000));
         // The client's clock is 1 % slow, this one 1 % fast: when the client's second is over, this clock shows 1.0202
         // s.
-        assert_eq!(timers.due(at(1021)), []);
-        assert_eq!(timers.due(at(1032)), vec![TimerKey::Session(ID)]);
-        assert_eq!(timers.due(at(2000)), [], "once");
+        assert_eq!(timers.pop_due(at(1021)), None);
+        assert_eq!(timers.pop_due(at(1032)), Some(TimerKey::Session(ID)));
+        assert_eq!(timers.pop_due(at(2000)), None, "once");
     }
 
     #[test]
@@ -163,9 +173,9 @@ mod tests {
         let mut timers = Timers::default();
         timers.start(at(0), session(1000));
         timers.start(at(900), session(1000));
-        assert_eq!(timers.due(at(1900)), []);
+        assert_eq!(timers.pop_due(at(1900)), None);
         assert_eq!(timers.len(), 1);
-        assert_eq!(timers.due(at(2000)), vec![TimerKey::Session(ID)]);
+        assert_eq!(timers.pop_due(at(2000)), Some(TimerKey::Session(ID)));
     }
 
     #[test]
@@ -176,7 +186,7 @@ mod tests {
         assert_eq!(timers.remaining(at(5000), &TimerKey::Session(ID)), Some(Duration::from_micros(631_250)));
         timers.pause(at(4000));
         timers.resume(at(5000));
-        assert_eq!(timers.due(at(5631)), []);
-        assert_eq!(timers.due(at(5632)), vec![TimerKey::Session(ID)]);
+        assert_eq!(timers.pop_due(at(5631)), None);
+        assert_eq!(timers.pop_due(at(5632)), Some(TimerKey::Session(ID)));
     }
 }

@@ -9,7 +9,7 @@ use crate::{
     recovery::PrimaryConfig,
     settings::Limits,
     status::ViewState,
-    types::{Duration, Epoch, Identity, Now, Path, Revision, SessionId, Token},
+    types::{Duration, Epoch, Identity, Now, Path, Revision, Token},
     wire::{Participant, Payload},
 };
 
@@ -98,14 +98,18 @@ impl Node {
 
     /// The changes after a revision of the state that began with `origin`; none if they are not known any more.
     #[must_use]
-    pub fn changes_after(&self, origin: Epoch, revision: Revision) -> Option<Vec<coordination::StateChange>> {
+    pub fn changes_after(
+        &self,
+        origin: Epoch,
+        revision: Revision,
+    ) -> Option<impl Iterator<Item = &coordination::StateChange>> {
         self.coordination.changes_after(origin, revision)
     }
 
-    /// Returns the remaining time of a session, as known here.
+    /// Returns the remaining times of the sessions, as known here.
     #[must_use]
-    pub fn session_remaining(&self, now: Now, session: SessionId) -> Option<Duration> {
-        self.coordination.remaining_ttl(now.at, session)
+    pub fn remaining_times(&self, now: Now) -> coordination::RemainingTimes {
+        self.coordination.remaining_times(now.at)
     }
 
     /// Returns how long a name stays reserved for a former holder. Without a path, returns the time for all names.

@@ -22,7 +22,9 @@ pub struct ChangeEvent {
 }
 
 impl ChangeEvent {
-    pub(super) fn size(&self) -> usize {
+    /// Returns the approximate size in bytes.
+    #[must_use]
+    pub fn size(&self) -> usize {
         OVERHEAD_BYTES + self.path.as_str().len() + self.value.as_ref().map_or(0, |value| value.value.len())
     }
 }

@@ -285,6 +285,11 @@ impl Visitors {
         self.names.get(&session)
     }
 
+    /// Returns all sessions with their names.
+    pub fn iter(&self) -> impl Iterator<Item = (SessionId, &Arc<str>)> {
+        self.names.iter().map(|(session, name)| (*session, name))
+    }
+
     /// Returns the session that stands for a name.
     #[must_use]
     pub fn session(&self, name: &str) -> Option<SessionId> {

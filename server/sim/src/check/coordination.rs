@@ -242,7 +242,7 @@ impl Checkers {
             let between = (std::ops::Bound::Excluded(cursor), std::ops::Bound::Included(head));
             let mut by_revision: BTreeMap<Revision, Vec<StateChange>> = BTreeMap::new();
             for change in replayed {
-                by_revision.entry(change.revision).or_default().push(change);
+                by_revision.entry(change.revision).or_default().push(change.clone());
             }
             let published = self.coordination.log.range(between);
             let missed =

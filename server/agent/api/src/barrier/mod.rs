@@ -26,7 +26,7 @@ use super::shared::{
     object_watch::{ObjectUpdate, ObjectWatch},
     page::{self, PageTokens},
     request::{is_latest, label, path, request_id},
-    watch::{BOOKMARK_INTERVAL, Watch, stream},
+    watch::{BOOKMARK_INTERVAL, Watch, respond},
 };
 
 /// Default number of barriers in a page.
@@ -129,7 +129,7 @@ impl BarrierService for Handlers {
         let interest = Interest::paths(barrier_path.as_str()).and_sessions();
         let watch =
             ObjectWatch::new(&caller, interest, move |access| read_barrier(access, &barrier_path), is_relevant)?;
-        Ok(Response::new(Box::pin(stream(watch, caller.permit))))
+        Ok(respond(watch, caller.permit))
     }
 
     async fn abort_barrier(&self, request: Request<AbortBarrierRequest>) -> RpcResult<AbortBarrierResponse> {

@@ -20,7 +20,7 @@ use super::shared::{
     leader::granted_token,
     object_watch::{ObjectUpdate, ObjectWatch},
     request::{claimable_path, is_latest, parse_duration, path, request_id},
-    watch::{Watch, stream},
+    watch::{Watch, respond},
 };
 
 /// Returns the leader of an election.
@@ -93,7 +93,7 @@ impl ElectionService for Handlers {
         };
         let interest = Interest::paths(election.as_str());
         let watch = ObjectWatch::new(&caller, interest, move |access| leader(access.state(), &election), is_relevant)?;
-        Ok(Response::new(Box::pin(stream(watch, caller.permit))))
+        Ok(respond(watch, caller.permit))
     }
 }
 

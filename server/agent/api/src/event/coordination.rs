@@ -4,14 +4,14 @@
 //! This part begins as soon as this agent has a copy of the state, and starts over when the agent gets another copy. The rest of
 //! the stream does not wait for it.
 
-use prost::Message;
-use quorate_agent_runtime::{
-    driver::{CommitPosition, NodeReader},
-    subscribers::Interest,
-};
+use std::sync::Arc;
+
+use futures_util::{StreamExt as _, stream::BoxStream};
+use prost::Message as _;
+use quorate_agent_runtime::{driver::CommitPosition, subscribers::Interest};
 use quorate_core::{
     access::PathFilter,
-    coordination::{State, StateChange, StateEvent, state::BarrierStep},
+    coordination::{StateChange, StateEvent, state::BarrierStep},
     wire::Ending,
 };
 use quorate_proto::v1::{
@@ -27,7 +27,7 @@ use crate::shared::{
     coordination::{binding, binding_size, bindings, duration, end_reason, free_text, session},
     cursor::LogPosition,
     error::ApiError,
-    page::split_by_size,
+    snapshot::{Part, StateCopy},
 };
 
 /// Filter for events of sessions, names and barriers.
@@ -50,22 +50,26 @@ impl CoordinationFilter {
         (sessions || names || barriers).then_some(Self { sessions, names, barriers, prefix })
     }
 
-    fn read_state(&self, access: NodeReader<'_>, path_filter: &PathFilter) -> CoordinationState {
-        let Some(state) = access.state() else { return CoordinationState::default() };
-        let if_selected = |is_selected: bool| is_selected.then_some(state).into_iter();
-        CoordinationState {
-            sessions: if_selected(self.sessions)
-                .flat_map(State::sessions)
-                .map(|known| session(known, access, path_filter))
-                .collect(),
-            bindings: if_selected(self.names)
-                .flat_map(|state| bindings(state, path_filter, &self.prefix, ""))
-                .map(|bound| binding(&bound, path_filter))
-                .collect(),
-            barriers: if_selected(self.barriers)
-                .flat_map(|state| barriers(state, path_filter, &self.prefix, ""))
-                .collect(),
-        }
+    /// Lists the selected items of a state, each with its approximate bytes.
+    fn list(self, StateCopy { state, times, filter }: StateCopy) -> BoxStream<'static, (Item, usize)> {
+        let items = async_stream::stream! {
+            if self.sessions {
+                for known in state.sessions() {
+                    yield Item::Session(session(known, &times, &filter));
+                }
+            }
+            if self.names {
+                for bound in bindings(&state, &filter, &self.prefix, "") {
+                    yield Item::Binding(binding(&bound, &filter));
+                }
+            }
+            if self.barriers {
+                for barrier in barriers(&state, &filter, &self.prefix, "") {
+                    yield Item::Barrier(Box::new(barrier));
+                }
+            }
+        };
+        items.map(Item::with_bytes).boxed()
     }
 
     /// Converts a change to an event; none if the filter excludes it.
@@ -139,33 +143,40 @@ fn barrier_step(revision: u64, path: &str, generation: u64, step: &BarrierStep) 
     })
 }
 
-/// The current state of sessions, names and barriers.
-#[derive(Clone, Default, Debug)]
-pub struct CoordinationState {
-    sessions: Vec<v1::Session>,
-    bindings: Vec<v1::Binding>,
-    barriers: Vec<v1::Barrier>,
+/// An item of a snapshot.
+#[derive(Debug)]
+enum Item {
+    Session(v1::Session),
+    Binding(v1::Binding),
+    Barrier(Box<v1::Barrier>),
 }
 
-impl CoordinationState {
-    /// Splits the state into snapshot messages. Returns at least one.
-    #[must_use]
-    pub fn into_messages(self, position: LogPosition, reason: SnapshotReason) -> Vec<CoordinationSnapshot> {
-        let sessions = split_by_size(self.sessions, Message::encoded_len);
-        let bindings = split_by_size(self.bindings, binding_size);
-        let barriers = split_by_size(self.barriers, Message::encoded_len);
-        let part =
-            CoordinationSnapshot { reason: reason.into(), revision: position.revision.0, more: true, ..<_>::default() };
-        let sessions = sessions.into_iter().map(|sessions| CoordinationSnapshot { sessions, ..part.clone() });
-        let bindings = bindings.into_iter().map(|bindings| CoordinationSnapshot { bindings, ..part.clone() });
-        let barriers = barriers.into_iter().map(|barriers| CoordinationSnapshot { barriers, ..part.clone() });
-        let mut parts: Vec<_> = sessions.chain(bindings).chain(barriers).collect();
-        match parts.last_mut() {
-            Some(last) => last.more = false,
-            None => parts.push(CoordinationSnapshot { more: false, ..part }),
-        }
-        parts
+impl Item {
+    fn with_bytes(self) -> (Self, usize) {
+        let bytes = match &self {
+            Self::Session(session) => size_of::<Self>() + session.encoded_len(),
+            Self::Binding(binding) => binding_size(binding),
+            Self::Barrier(barrier) => size_of::<v1::Barrier>() + barrier.encoded_len(),
+        };
+        (self, bytes)
     }
+}
+
+fn snapshot_message(position: LogPosition, reason: SnapshotReason, part: Part<Item>) -> CoordinationSnapshot {
+    let mut message = CoordinationSnapshot {
+        reason: reason.into(),
+        revision: position.revision.0,
+        more: part.more,
+        ..<_>::default()
+    };
+    for item in part.items {
+        match item {
+            Item::Session(session) => message.sessions.push(session),
+            Item::Binding(binding) => message.bindings.push(binding),
+            Item::Barrier(barrier) => message.barriers.push(*barrier),
+        }
+    }
+    message
 }
 
 /// Feed of changes for one reader. The reader may have to wait for the first snapshot.
@@ -173,7 +184,9 @@ pub struct CoordinationFeed {
     filter: CoordinationFilter,
     /// The reader's position; none before the first snapshot.
     position: Option<LogPosition>,
-    feed: Option<ChangeFeed<CoordinationState>>,
+    feed: Option<ChangeFeed<Item>>,
+    /// Whether the reader has only some parts of a snapshot.
+    is_in_snapshot: bool,
     committed: watch::Receiver<CommitPosition>,
 }
 
@@ -181,13 +194,25 @@ impl CoordinationFeed {
     /// Creates a feed of the changes after `cursor`, or from the time when this agent has a copy.
     #[must_use]
     pub fn new(context: &Context, filter: CoordinationFilter, cursor: Option<LogPosition>) -> Self {
-        Self { filter, position: cursor, feed: None, committed: context.handle.watch_committed() }
+        Self {
+            filter,
+            position: cursor,
+            feed: None,
+            is_in_snapshot: false,
+            committed: context.handle.watch_committed(),
+        }
     }
 
     /// Returns the reader's position after all delivered messages.
     #[must_use]
     pub fn position(&self) -> Option<LogPosition> {
         self.position
+    }
+
+    /// Whether the next update continues a snapshot. No other message may come between its parts.
+    #[must_use]
+    pub fn is_in_snapshot(&self) -> bool {
+        self.is_in_snapshot
     }
 
     /// Whether the access rules hide some of the wanted paths.
@@ -203,13 +228,14 @@ impl CoordinationFeed {
     /// Returns the next snapshot or events, with the position after each. Cancel-safe.
     ///
     /// # Errors
-    /// [`ApiError::Stopping`] ends the stream.
+    /// [`ApiError::Stopping`] ends the stream. So does [`ApiError::NotServed`] if a snapshot cannot be completed: its parts do not
+    /// show where a new one begins, so the reader has to call again.
     pub async fn next(&mut self, caller: &Caller) -> Result<CoordinationUpdate, ApiError> {
         let step = loop {
             match self.step(caller).await {
                 Ok(step) => break step,
                 // This agent has no copy at present. The next copy continues from here, if it can.
-                Err(ApiError::NotServed) => {
+                Err(ApiError::NotServed) if !self.is_in_snapshot => {
                     self.feed = None;
                     self.committed.changed().await.map_err(|_| ApiError::Stopping)?;
                 }
@@ -217,9 +243,12 @@ impl CoordinationFeed {
             }
         };
         Ok(match step {
-            ChangeFeedItem::Snapshot(position, reason, state) => {
-                self.position = Some(position);
-                CoordinationUpdate::Snapshot(state.into_messages(position, reason))
+            ChangeFeedItem::Snapshot(.., Part { first: true, .. }) if self.is_in_snapshot => {
+                return Err(ApiError::NotServed);
+            }
+            ChangeFeedItem::Snapshot(position, reason, part) => {
+                (self.position, self.is_in_snapshot) = (Some(position), part.more);
+                CoordinationUpdate::Snapshot(snapshot_message(position, reason, part))
             }
             ChangeFeedItem::Changes(changes) => {
                 self.position = changes.last().map(|(position, _)| *position).or(self.position);
@@ -238,7 +267,7 @@ impl CoordinationFeed {
         })
     }
 
-    async fn step(&mut self, caller: &Caller) -> Result<ChangeFeedItem<CoordinationState>, ApiError> {
+    async fn step(&mut self, caller: &Caller) -> Result<ChangeFeedItem<Item>, ApiError> {
         if let Some(feed) = &mut self.feed {
             return feed.next(caller).await;
         }
@@ -250,10 +279,8 @@ impl CoordinationFeed {
         // Follow all changes: the cursors of the other sources' events include the position in this log, which must
         // stay current.
         let all = Interest::paths("").and_sessions();
-        let feed = ChangeFeed::open(caller, all, self.position, move |access, path_filter| {
-            filter.read_state(access, path_filter)
-        })
-        .await?;
+        let feed =
+            ChangeFeed::open(caller, all, self.position, Arc::new(move |copy| filter.clone().list(copy))).await?;
         self.feed.insert(feed).next(caller).await
     }
 }
@@ -261,30 +288,8 @@ impl CoordinationFeed {
 /// The next output of the feed.
 #[derive(Debug)]
 pub enum CoordinationUpdate {
-    /// The complete current state.
-    Snapshot(Vec<CoordinationSnapshot>),
+    /// A part of the current state.
+    Snapshot(CoordinationSnapshot),
     /// The changes, with the position after each change.
     Events(Vec<(LogPosition, event::Kind)>),
-}
-
-#[cfg(test)]
-mod tests {
-    use quorate_core::types::{Epoch, Revision};
-
-    use super::*;
-    use crate::shared::cursor::ALL_CHANGES;
-
-    #[test]
-    fn large_snapshot_is_split_into_small_messages() {
-        let texts = |count: usize| vec!["x".repeat(1000); count];
-        let session = v1::Session { barrier_paths: texts(500), ..v1::Session::default() };
-        let barrier = v1::Barrier { missing_session_ids: texts(500), ..v1::Barrier::default() };
-        let position = LogPosition { origin: Epoch(1), revision: Revision(1), changes_sent: ALL_CHANGES };
-        let state =
-            CoordinationState { sessions: vec![session; 20], bindings: Vec::new(), barriers: vec![barrier; 20] };
-        let parts = state.into_messages(position, SnapshotReason::Start);
-        assert!(parts.iter().all(|part| part.encoded_len() < 2 * 1024 * 1024));
-        let count: usize = parts.iter().map(|part| part.sessions.len() + part.barriers.len()).sum();
-        assert_eq!((count, parts.iter().filter(|part| !part.more).count()), (40, 1));
-    }
 }

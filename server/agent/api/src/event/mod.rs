@@ -20,7 +20,7 @@ use super::shared::{
     events::event_message,
     page::{self, PageTokens},
     request::wall_time,
-    watch::{stream, subscribe},
+    watch::{respond, subscribe},
 };
 
 /// Default number of events in a page.
@@ -78,7 +78,7 @@ impl EventService for Handlers {
         let watch =
             EventWatch::open(&caller, &cursor, parse_kinds(&kind_numbers, "event", 9)?, prefix, with_missed_views)
                 .await?;
-        Ok(Response::new(Box::pin(stream(watch, caller.permit))))
+        Ok(respond(watch, caller.permit))
     }
 
     async fn list_history(&self, request: Request<ListHistoryRequest>) -> RpcResult<ListHistoryResponse> {

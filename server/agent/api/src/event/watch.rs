@@ -8,7 +8,7 @@ use futures_util::future::OptionFuture;
 use quorate_agent_runtime::driver::{ClusterEvent, StreamStart, ViewCursor};
 use quorate_core::{
     access::{Need, Right},
-    types::ViewId,
+    types::{Revision, ViewId},
 };
 use quorate_proto::v1::{
     Bookmark, Event, EventKind, EventSnapshot, Refusal, SnapshotReason, WatchEventsResponse, event,
@@ -116,16 +116,10 @@ impl EventWatch {
 
     fn on_coordination(&self, update: CoordinationUpdate) -> Vec<WatchEventsResponse> {
         match update {
-            CoordinationUpdate::Snapshot(parts) => {
-                let (cursor, position) = (self.cursor(self.log_position()), self.log_position());
-                let header =
-                    position.and_then(|position| self.caller.header_at_revision(AtRevision(position.revision)));
-                let response = |part: quorate_proto::v1::CoordinationSnapshot| WatchEventsResponse {
-                    header: header.clone(),
-                    cursor: if part.more { String::new() } else { cursor.clone() },
-                    message: Some(Message::Coordination(part)),
-                };
-                parts.into_iter().map(response).collect()
+            CoordinationUpdate::Snapshot(part) => {
+                let cursor = if part.more { String::new() } else { self.cursor(self.log_position()) };
+                let header = self.caller.header_at_revision(AtRevision(Revision(part.revision)));
+                vec![WatchEventsResponse { header, cursor, message: Some(Message::Coordination(part)) }]
             }
             CoordinationUpdate::Events(events) => {
                 let observed_time = Some(SystemTime::now().into());
@@ -175,14 +169,15 @@ impl Watch for EventWatch {
     type Message = WatchEventsResponse;
 
     async fn next(&mut self) -> Result<Vec<WatchEventsResponse>, ApiError> {
+        let is_free = !self.coordination.as_ref().is_some_and(CoordinationFeed::is_in_snapshot);
         let coordination = OptionFuture::from(self.coordination.as_mut().map(|feed| feed.next(&self.caller)));
         let recovery = OptionFuture::from(self.recovery.as_mut().map(RecoveryFeed::next));
         let mut responses = tokio::select! {
             biased;
-            step = self.feed.next() => { let step = step?; self.on_step(step) }
+            step = self.feed.next(), if is_free => { let step = step?; self.on_step(step) }
             Some(update) = coordination => { let update = update?; self.on_coordination(update) }
-            Some(event) = recovery => { let event = event?; self.on_recovery(event) }
-            refusal = next_refusal(&mut self.refusals) => vec![self.local_event(event::Kind::Refusal(refusal))],
+            Some(event) = recovery, if is_free => { let event = event?; self.on_recovery(event) }
+            refusal = next_refusal(&mut self.refusals), if is_free => vec![self.local_event(event::Kind::Refusal(refusal))],
         };
         if self.coordination.as_ref().is_some_and(CoordinationFeed::is_filtered) {
             responses.iter_mut().flat_map(|response| &mut response.header).for_each(|header| header.filtered = true);

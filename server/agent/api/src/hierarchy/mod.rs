@@ -18,7 +18,7 @@ use super::{
         context::{Caller, Context, Handlers, RpcResult, RpcStream},
         error::ApiError,
         map,
-        watch::stream,
+        watch::respond,
     },
 };
 
@@ -94,6 +94,6 @@ impl HierarchyService for Handlers {
     async fn watch_sites(&self, request: Request<WatchSitesRequest>) -> RpcResult<Self::WatchSitesStream> {
         let caller = Caller::of(&request)?;
         let watch = SiteWatch::open(&caller).await?;
-        Ok(Response::new(Box::pin(stream(watch, caller.permit))))
+        Ok(respond(watch, caller.permit))
     }
 }

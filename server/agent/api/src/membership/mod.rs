@@ -25,7 +25,7 @@ use super::shared::{
     map,
     page::{self, PageTokens},
     request::node_name,
-    watch::stream,
+    watch::respond,
 };
 
 /// Maximum bytes of an eviction's reason.
@@ -141,7 +141,7 @@ impl MembershipService for Handlers {
     ) -> RpcResult<Self::WatchMembershipStream> {
         let caller = Caller::of(&request)?;
         let watch = MembershipWatch::open(&caller, request.into_inner()).await?;
-        Ok(Response::new(Box::pin(stream(watch, caller.permit))))
+        Ok(respond(watch, caller.permit))
     }
 
     async fn leave(&self, request: Request<LeaveRequest>) -> RpcResult<LeaveResponse> {

@@ -23,7 +23,7 @@ use super::shared::{
     error::ApiError,
     page::{self, PageTokens},
     request::{claimable_path, is_latest, path, request_id, session_id},
-    watch::stream,
+    watch::respond,
 };
 
 /// Default number of bindings in a page.
@@ -150,6 +150,6 @@ impl NameService for Handlers {
         let caller = Caller::of(&request)?;
         let WatchNamesRequest { prefix: text, cursor, .. } = request.into_inner();
         let watch = NameWatch::open(&caller, caller.readable_prefix("prefix", text)?, &cursor).await?;
-        Ok(Response::new(Box::pin(stream(watch, caller.permit))))
+        Ok(respond(watch, caller.permit))
     }
 }

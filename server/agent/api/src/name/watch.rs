@@ -1,12 +1,12 @@
 //! One stream of `WatchNames`: all bindings first, then each change in order.
 
-use quorate_agent_runtime::{driver::NodeReader, subscribers::Interest};
-use quorate_core::{
-    access::PathFilter,
-    coordination::{StateChange, StateEvent, state::Binding},
-};
+use std::sync::Arc;
+
+use futures_util::StreamExt as _;
+use quorate_agent_runtime::subscribers::Interest;
+use quorate_core::coordination::{StateChange, StateEvent};
 use quorate_proto::v1::{
-    Bookmark, NameSnapshot, NameUnbound, SnapshotReason, WatchNamesResponse, watch_names_response::Message,
+    Binding, Bookmark, NameSnapshot, NameUnbound, WatchNamesResponse, watch_names_response::Message,
 };
 
 use crate::shared::{
@@ -16,7 +16,7 @@ use crate::shared::{
     cursor::LogPosition,
     error::ApiError,
     leader::AtRevision,
-    page::split_by_size,
+    snapshot::{Part, StateCopy},
     watch::Watch,
 };
 
@@ -24,7 +24,7 @@ use crate::shared::{
 pub struct NameWatch {
     caller: Caller,
     prefix: String,
-    feed: ChangeFeed<Vec<Binding>>,
+    feed: ChangeFeed<Binding>,
     pending: Vec<WatchNamesResponse>,
     _watcher: WatchSlot,
 }
@@ -38,11 +38,18 @@ impl NameWatch {
         let cursor = caller.cursors.read_position(cursor)?;
         let watcher = caller.watch_slot()?;
         let reader_prefix = prefix.clone();
-        let snapshot = move |access: NodeReader<'_>, filter: &PathFilter| {
-            let state = access.state().into_iter();
-            state.flat_map(|state| bindings(state, filter, &reader_prefix, "").collect::<Vec<_>>()).collect()
+        let list = move |StateCopy { state, filter, .. }| {
+            let prefix = reader_prefix.clone();
+            let items = async_stream::stream! {
+                for bound in bindings(&state, &filter, &prefix, "") {
+                    let message = binding(&bound, &filter);
+                    let bytes = binding_size(&message);
+                    yield (message, bytes);
+                }
+            };
+            items.boxed()
         };
-        let feed = ChangeFeed::open(caller, Interest::paths(&prefix), cursor, snapshot).await?;
+        let feed = ChangeFeed::open(caller, Interest::paths(&prefix), cursor, Arc::new(list)).await?;
         let (caller, pending) = (caller.clone(), Vec::new());
         Ok(Self { caller, prefix, feed, pending, _watcher: watcher })
     }
@@ -55,20 +62,6 @@ impl NameWatch {
             &self.prefix,
         );
         self.pending.push(WatchNamesResponse { header, cursor, message: Some(message) });
-    }
-
-    fn push_snapshot(&mut self, position: LogPosition, reason: SnapshotReason, all: &[Binding]) {
-        let mut parts = split_by_size(all.iter().map(|bound| binding(bound, self.feed.path_filter())), binding_size);
-        let count = parts.len().max(1);
-        parts.resize_with(count, Vec::new);
-        for (number, bindings) in parts.into_iter().enumerate() {
-            let (first, more) = (number == 0, number + 1 < count);
-            self.push(
-                position,
-                !more,
-                Message::Snapshot(NameSnapshot { reason: reason.into(), bindings, more, first }),
-            );
-        }
     }
 
     fn push_change(&mut self, position: LogPosition, change: &StateChange) {
@@ -94,7 +87,10 @@ impl Watch for NameWatch {
     async fn next(&mut self) -> Result<Vec<WatchNamesResponse>, ApiError> {
         while self.pending.is_empty() {
             match self.feed.next(&self.caller).await? {
-                ChangeFeedItem::Snapshot(position, reason, all) => self.push_snapshot(position, reason, &all),
+                ChangeFeedItem::Snapshot(position, reason, Part { items: bindings, first, more }) => {
+                    let snapshot = NameSnapshot { reason: reason.into(), bindings, more, first };
+                    self.push(position, !more, Message::Snapshot(snapshot));
+                }
                 ChangeFeedItem::Changes(changes) => {
                     changes.iter().for_each(|(position, change)| self.push_change(*position, change))
                 }

@@ -28,7 +28,7 @@ use super::shared::{
     promises::promise,
     quorum::{permanent_loss_advice, quorum},
     request::node_name,
-    watch::stream,
+    watch::respond,
 };
 
 /// Maximum number of names in a dry run.
@@ -184,7 +184,7 @@ impl QuorumService for Handlers {
     async fn watch_quorum(&self, request: Request<WatchQuorumRequest>) -> RpcResult<Self::WatchQuorumStream> {
         let caller = Caller::of(&request)?;
         let watch = QuorumWatch::open(&caller)?;
-        Ok(Response::new(Box::pin(stream(watch, caller.permit))))
+        Ok(respond(watch, caller.permit))
     }
 
     async fn list_voters(&self, request: Request<ListVotersRequest>) -> RpcResult<ListVotersResponse> {

@@ -41,7 +41,7 @@ use super::shared::{
     context::{Caller, Handlers, RpcResult, RpcStream},
     error::ApiError,
     page::{self, PageTokens},
-    watch::stream,
+    watch::respond,
 };
 
 /// Maximum number of attempts when other clients make concurrent changes.
@@ -199,7 +199,7 @@ impl RecoveryService for Handlers {
     async fn watch_recovery(&self, request: Request<WatchRecoveryRequest>) -> RpcResult<Self::WatchRecoveryStream> {
         let caller = Caller::of(&request)?;
         let watch = RecoveryWatch::open(&caller)?;
-        Ok(Response::new(Box::pin(stream(watch, caller.permit))))
+        Ok(respond(watch, caller.permit))
     }
 
     async fn explain_recovery(&self, request: Request<ExplainRecoveryRequest>) -> RpcResult<ExplainRecoveryResponse> {

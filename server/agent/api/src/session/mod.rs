@@ -152,7 +152,7 @@ impl SessionService for Handlers {
         let read = move |access: NodeReader<'_>| {
             let known = access.state().and_then(|state| state.session(id));
             known
-                .map(|known| session(known, access, &reader_filter))
+                .map(|known| session(known, &access.remaining_times(), &reader_filter))
                 .ok_or_else(|| missing_session_error(access.state(), id))
         };
         let (read, revision) = caller.read_state(is_latest(request.consistency), read).await?;
@@ -172,9 +172,10 @@ impl SessionService for Handlers {
         let filter = caller.permit.path_filter();
         let reader_filter = filter.clone();
         let page = move |access: NodeReader<'_>| {
-            let all = access.state().into_iter().flat_map(state::State::sessions);
+            let (first, times) = (after.unwrap_or_default(), access.remaining_times());
+            let all = access.state().into_iter().flat_map(|state| state.sessions_from(&first));
             let rest = all.filter(|known| after.is_none_or(|after| known.id > after));
-            rest.take(size + 1).map(|known| session(known, access, &reader_filter)).collect::<Vec<_>>()
+            rest.take(size + 1).map(|known| session(known, &times, &reader_filter)).collect::<Vec<_>>()
         };
         let (mut sessions, revision) = caller.read_state(is_latest(consistency), page).await?;
         let next_page_token =

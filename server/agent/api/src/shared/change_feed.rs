@@ -22,28 +22,40 @@ use super::{
     context::Caller,
     cursor::{ALL_CHANGES, LogPosition},
     error::ApiError,
+    snapshot::{ListFn, Part, Snapshot, StateCopy},
     watch::IdleTimer,
 };
+
+/// Approximate maximum bytes of the changes that a reader gets at a time.
+const PORTION_BYTES: usize = 64 * 1024;
 
 /// The next output of the feed.
 #[derive(Debug)]
 pub enum ChangeFeedItem<T> {
-    /// The stream begins, or starts over.
-    Snapshot(LogPosition, SnapshotReason, T),
+    /// A part of the snapshot with which the stream begins, or starts over.
+    Snapshot(LogPosition, SnapshotReason, Part<T>),
     /// Changes, each with the point after it.
     Changes(Vec<(LogPosition, StateChange)>),
     /// Nothing has changed for a while.
     Idle(LogPosition),
 }
 
-/// Function that builds the snapshot with which a stream begins.
-type SnapshotFn<T> = Arc<dyn Fn(NodeReader<'_>, &PathFilter) -> T + Send + Sync>;
+/// What a reader gets before further live changes.
+enum Backlog<T> {
+    Snapshot(SnapshotReason, Snapshot<T>),
+    /// Those of these changes that are after the position. With `more`, the history has further ones.
+    Changes {
+        changes: Arc<[StateChange]>,
+        more: bool,
+    },
+}
 
-/// Feed of changes for one reader. `T` is the type of its snapshot.
+/// Feed of changes for one reader. `T` is an item of its snapshot.
 pub struct ChangeFeed<T> {
-    snapshot: SnapshotFn<T>,
+    list: ListFn<T>,
     interest: Interest,
     reader: Reader<Update>,
+    backlog: Option<Backlog<T>>,
     /// The next step, while the access rules for it are checked.
     pending: Option<ChangeFeedItem<T>>,
     /// The paths that the reader could see when the stream began, or started over.
@@ -55,7 +67,7 @@ pub struct ChangeFeed<T> {
 }
 
 impl<T: Send + 'static> ChangeFeed<T> {
-    /// Opens a feed of the changes after `cursor`, or of a `snapshot` and the changes from now on. Changes outside
+    /// Opens a feed of the changes after `cursor`, or of a snapshot and the changes from now on. Changes outside
     /// `interest` may be left out.
     ///
     /// # Errors
@@ -64,9 +76,8 @@ impl<T: Send + 'static> ChangeFeed<T> {
         caller: &Caller,
         interest: Interest,
         cursor: Option<LogPosition>,
-        snapshot: impl Fn(NodeReader<'_>, &PathFilter) -> T + Send + Sync + 'static,
+        list: ListFn<T>,
     ) -> Result<Self, ApiError> {
-        let snapshot: SnapshotFn<T> = Arc::new(snapshot);
         if let Some(cursor) = cursor {
             // The cursor may come from an agent that is ahead. This agent soon catches up.
             caller
@@ -74,13 +85,15 @@ impl<T: Send + 'static> ChangeFeed<T> {
                 .await?;
         }
         let reason = if cursor.is_some() { SnapshotReason::HistoryDropped } else { SnapshotReason::Start };
-        let (reader, first_step, position) = subscribe(caller, &interest, cursor, reason, &snapshot).await?;
+        let path_filter = caller.permit.path_filter();
+        let (reader, backlog, position) = subscribe(caller, &interest, cursor, reason, &list).await?;
         Ok(Self {
-            snapshot,
+            list,
             interest,
             reader,
-            pending: Some(first_step),
-            path_filter: caller.permit.path_filter(),
+            backlog: Some(backlog),
+            pending: None,
+            path_filter,
             restart_reason: None,
             position,
             idle: if cursor.is_some() { IdleTimer::resumed(caller) } else { IdleTimer::new(caller) },
@@ -103,7 +116,7 @@ impl<T: Send + 'static> ChangeFeed<T> {
     /// [`ApiError::Stopping`] and [`ApiError::NotServed`] end the stream.
     pub async fn next(&mut self, caller: &Caller) -> Result<ChangeFeedItem<T>, ApiError> {
         loop {
-            if let Some(reason) = self.restart_reason {
+            if let (Some(reason), None) = (self.restart_reason, &self.pending) {
                 // The reader gets the changes that it missed, if they are still known. Otherwise the stream starts over.
                 let filter = caller.permit.path_filter();
                 let (cursor, reason) = if filter == self.path_filter {
@@ -111,12 +124,13 @@ impl<T: Send + 'static> ChangeFeed<T> {
                 } else {
                     (None, SnapshotReason::AccessChanged)
                 };
-                let cursor = cursor.filter(|_| reason != SnapshotReason::AccessChanged);
-                let (reader, first_step, position) =
-                    Box::pin(subscribe(caller, &self.interest, cursor, reason, &self.snapshot)).await?;
+                let is_in_snapshot = matches!(self.backlog, Some(Backlog::Snapshot(..)));
+                let cursor = cursor.filter(|_| reason != SnapshotReason::AccessChanged && !is_in_snapshot);
+                let (reader, backlog, position) =
+                    Box::pin(subscribe(caller, &self.interest, cursor, reason, &self.list)).await?;
                 self.path_filter = filter;
-                (self.reader, self.pending, self.position, self.restart_reason) =
-                    (reader, Some(first_step), position, None);
+                (self.reader, self.backlog, self.position, self.restart_reason) =
+                    (reader, Some(backlog), position, None);
             }
             if self.pending.is_some() {
                 let permit = &caller.permit;
@@ -138,11 +152,14 @@ impl<T: Send + 'static> ChangeFeed<T> {
                     }
                 }
             }
+            if self.backlog.is_some() {
+                self.take_from_backlog(caller).await;
+                continue;
+            }
             match self.idle.wait_for(self.reader.next()).await? {
                 Some(Ok(update)) => match &update.changes {
                     Some(changes) if update.origin == self.position.origin => {
-                        self.pending = Some(ChangeFeedItem::Changes(changes_after(self.position, changes)));
-                        self.advance((update.origin, update.revision));
+                        self.backlog = Some(Backlog::Changes { changes: Arc::clone(changes), more: false });
                     }
                     _ => self.restart_reason = Some(SnapshotReason::HistoryDropped),
                 },
@@ -160,6 +177,39 @@ impl<T: Send + 'static> ChangeFeed<T> {
         }
     }
 
+    /// Makes the next part or portion pending, or ends the backlog. Cancel-safe.
+    async fn take_from_backlog(&mut self, caller: &Caller) {
+        match &mut self.backlog {
+            Some(Backlog::Snapshot(reason, snapshot)) => {
+                let Some(part) = Box::pin(snapshot.next_part(&caller.output)).await else {
+                    return self.restart_reason = Some(SnapshotReason::Lagged);
+                };
+                let (reason, more) = (*reason, part.more);
+                self.pending = Some(ChangeFeedItem::Snapshot(self.position, reason, part));
+                self.backlog.take_if(|_| !more);
+            }
+            Some(Backlog::Changes { changes, more }) => {
+                let (mut portion, mut bytes) = (Vec::new(), 0);
+                let mut unsent = changes_after(self.position, changes).peekable();
+                while let Some(next) = unsent.next_if(|_| bytes < PORTION_BYTES) {
+                    bytes += next.1.bytes();
+                    portion.push(next);
+                }
+                if !caller.output.has_room(bytes) {
+                    drop(Box::pin(caller.output.turn()).await);
+                }
+                let (is_last, more) = (unsent.peek().is_none(), *more);
+                self.position = portion.last().map_or(self.position, |(position, _)| *position);
+                let portion = portion.into_iter().map(|(position, change)| (position, change.clone()));
+                self.pending = Some(ChangeFeedItem::Changes(portion.collect()));
+                drop(unsent);
+                self.backlog.take_if(|_| is_last);
+                self.restart_reason = (is_last && more).then_some(SnapshotReason::Lagged);
+            }
+            None => {}
+        }
+    }
+
     fn advance(&mut self, (origin, revision): (Epoch, Revision)) {
         if origin == self.position.origin && revision > self.position.revision {
             self.position = LogPosition { origin, revision, changes_sent: ALL_CHANGES };
@@ -167,50 +217,48 @@ impl<T: Send + 'static> ChangeFeed<T> {
     }
 }
 
-type FeedStart<T> = (Reader<Update>, ChangeFeedItem<T>, LogPosition);
-
-/// Subscribes to the changes, and returns the first step: a snapshot, or the missed changes.
+/// Subscribes to the changes. Returns what the reader gets first, the missed changes or else a snapshot, and its position.
 async fn subscribe<T: Send + 'static>(
     caller: &Caller,
     interest: &Interest,
     cursor: Option<LogPosition>,
     reason: SnapshotReason,
-    snapshot: &SnapshotFn<T>,
-) -> Result<FeedStart<T>, ApiError> {
-    let (snapshot, interest, filter) = (Arc::clone(snapshot), interest.clone(), caller.permit.path_filter());
+    list: &ListFn<T>,
+) -> Result<(Reader<Update>, Backlog<T>, LogPosition), ApiError> {
+    let (interest, filter) = (interest.clone(), caller.permit.path_filter());
     let read = move |access: NodeReader<'_>| {
-        let reader = access.watch(interest);
-        let head = access.state().map(|state| (state.origin(), state.revision())).unwrap_or_default();
-        let head = LogPosition { origin: head.0, revision: head.1, changes_sent: ALL_CHANGES };
-        // Some changes of the last revision may have been sent already.
-        let from = |cursor: LogPosition| {
-            if cursor.changes_sent == ALL_CHANGES { cursor.revision } else { previous_revision(cursor.revision) }
-        };
-        let missed = cursor.filter(|cursor| cursor.revision <= head.revision);
-        let missed = missed.and_then(|cursor| access.changes_after(cursor.origin, from(cursor)));
-        match (missed, cursor) {
-            (Some(missed), Some(cursor)) => {
-                // Changes that are not committed yet arrive through the live stream.
-                let last = missed.last().map(|last| LogPosition {
-                    revision: last.revision,
-                    changes_sent: ALL_CHANGES,
-                    ..cursor
-                });
-                let missed = changes_after(cursor, &missed);
-                match newest_rules_revision(&missed) {
-                    // It is no longer known which paths the reader could see before.
-                    Some(_) => (
-                        reader,
-                        ChangeFeedItem::Snapshot(head, SnapshotReason::AccessChanged, snapshot(access, &filter)),
-                        head,
-                    ),
-                    None => (reader, ChangeFeedItem::Changes(missed), last.unwrap_or(cursor)),
-                }
-            }
-            _ => (reader, ChangeFeedItem::Snapshot(head, reason, snapshot(access, &filter)), head),
-        }
+        let state = access.state().cloned().unwrap_or_default();
+        let missed =
+            cursor.filter(|cursor| cursor.revision <= state.revision()).and_then(|cursor| missed(access, cursor));
+        (access.watch(interest), missed, StateCopy { state, times: access.remaining_times(), filter })
     };
-    Ok(caller.read_state(false, read).await?.0)
+    let ((reader, missed, copy), _) = caller.read_state(false, read).await?;
+    let reason = match missed.zip(cursor) {
+        Some(((changes, more), cursor)) => {
+            if !changes_after(cursor, &changes).any(|(_, change)| matches!(change.event, StateEvent::Rules(_))) {
+                return Ok((reader, Backlog::Changes { changes, more }, cursor));
+            }
+            // It is no longer known which paths the reader could see before.
+            SnapshotReason::AccessChanged
+        }
+        None => reason,
+    };
+    let head = LogPosition { origin: copy.state.origin(), revision: copy.state.revision(), changes_sent: ALL_CHANGES };
+    Ok((reader, Backlog::Snapshot(reason, Snapshot::new(list(copy))), head))
+}
+
+/// Returns the first revisions that a reader has missed, and whether the history has more; none if they were dropped. Changes that
+/// are not committed yet arrive through the live stream.
+fn missed(access: NodeReader<'_>, cursor: LogPosition) -> Option<(Arc<[StateChange]>, bool)> {
+    // Some changes of the last revision may have been sent already.
+    let from = if cursor.changes_sent == ALL_CHANGES { cursor.revision } else { previous_revision(cursor.revision) };
+    let mut history = access.changes_after(cursor.origin, from)?.peekable();
+    let (mut missed, mut bytes, mut last) = (Vec::new(), 0, from);
+    while let Some(change) = history.next_if(|next| bytes < PORTION_BYTES || next.revision == last) {
+        (bytes, last) = (bytes + change.bytes(), change.revision);
+        missed.push(change.clone());
+    }
+    Some((missed.into(), history.peek().is_some()))
 }
 
 /// Returns the revision of the access rules after these changes, if they changed it.
@@ -236,18 +284,13 @@ fn previous_revision(revision: Revision) -> Revision {
 }
 
 /// Returns the changes after `position`, each with the point after it.
-fn changes_after(position: LogPosition, all: &[StateChange]) -> Vec<(LogPosition, StateChange)> {
-    let mut unsent = Vec::with_capacity(all.len());
-    let mut counter = (Revision::default(), 0);
-    for (index, change) in all.iter().enumerate() {
-        counter = if counter.0 == change.revision { (counter.0, counter.1 + 1) } else { (change.revision, 1) };
-        let is_last = all.get(index + 1).is_none_or(|next| next.revision != change.revision);
-        let changes_sent = if is_last { ALL_CHANGES } else { counter.1 };
-        let is_unsent = change.revision > position.revision
-            || change.revision == position.revision && counter.1 > position.changes_sent;
-        if is_unsent {
-            unsent.push((LogPosition { revision: change.revision, changes_sent, ..position }, change.clone()));
-        }
-    }
-    unsent
+fn changes_after(position: LogPosition, all: &[StateChange]) -> impl Iterator<Item = (LogPosition, &StateChange)> {
+    let revisions = all.chunk_by(|previous, next| previous.revision == next.revision);
+    revisions.filter(move |changes| changes[0].revision >= position.revision).flat_map(move |changes| {
+        let sent = if changes[0].revision == position.revision { position.changes_sent as usize } else { 0 };
+        changes.iter().zip(1..).skip(sent.min(changes.len())).map(move |(change, number)| {
+            let changes_sent = if number as usize == changes.len() { ALL_CHANGES } else { number };
+            (LogPosition { revision: change.revision, changes_sent, ..position }, change)
+        })
+    })
 }

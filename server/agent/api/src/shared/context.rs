@@ -27,7 +27,7 @@ use tonic::{Request, Response, Status};
 
 use super::{
     coalesced::Coalesced, cursor::CursorCodec, error::ApiError, etcd_status::NewestStatus, map, memory::MemoryBudget,
-    promises::Promises, recovery_monitor::RecoveryMonitor, relay::ValueRelay,
+    output::OutputBudget, promises::Promises, recovery_monitor::RecoveryMonitor, relay::ValueRelay,
 };
 
 /// Static facts about the agent, for responses.
@@ -94,6 +94,8 @@ pub struct Context {
     pub max_watchers: usize,
     /// The memory for large changes of values.
     pub memory: MemoryBudget,
+    /// The memory for responses that are not read yet.
+    pub output: Arc<OutputBudget>,
     /// The bits of features that the cluster is known to use.
     pub(super) features: AtomicU64,
     pub(super) etcd_status: NewestStatus,
@@ -159,6 +161,7 @@ impl Context {
             quorum_watchers,
             max_watchers,
             memory: MemoryBudget::new(memory_limit()),
+            output: OutputBudget::new(memory_limit()),
             features: AtomicU64::default(),
             etcd_status: NewestStatus::default(),
             quorum_promises: Promises::default(),

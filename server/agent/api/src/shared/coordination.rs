@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use quorate_agent_runtime::driver::NodeReader;
 use quorate_core::{
     access::PathFilter,
     coordination::{
-        EndCause, State,
+        EndCause, RemainingTimes, State,
         state::{self, Binding},
     },
     types::Token,
@@ -104,7 +103,7 @@ pub fn free_text(text: &str, filter: &PathFilter) -> String {
 
 /// Converts a session, without the parts that the caller may not see.
 #[must_use]
-pub fn session(known: &state::Session, access: NodeReader<'_>, filter: &PathFilter) -> v1::Session {
+pub fn session(known: &state::Session, times: &RemainingTimes, filter: &PathFilter) -> v1::Session {
     let [names, barriers] =
         [&known.names, &known.barriers].map(|paths| paths.iter().filter(|path| filter.is_visible(path.as_str())));
     v1::Session {
@@ -114,7 +113,7 @@ pub fn session(known: &state::Session, access: NodeReader<'_>, filter: &PathFilt
         group: free_text(&known.group, filter),
         ttl: duration(known.ttl),
         node_name: known.node.to_string(),
-        left: access.session_remaining(known.id).and_then(duration),
+        left: times.of_session(known.id).and_then(duration),
         paths: first_texts(names.clone()),
         barrier_paths: first_texts(barriers.clone()),
         path_count: count(names.count()),

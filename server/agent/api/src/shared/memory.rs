@@ -1,10 +1,10 @@
 //! Bounds the memory of large changes and pages of values (D5).
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use quorate_core::values::MAX_CHANGE_BYTES;
 use tokio::{
-    sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit},
+    sync::{Semaphore, SemaphorePermit},
     time::timeout,
 };
 
@@ -18,7 +18,9 @@ const MAX_ADMITTED_BYTES: usize = 256 * 1024 * 1024;
 const MAX_REPLICATING_BYTES: usize = 8 * 1024 * 1024;
 /// Bytes of the memory limit for each concurrent page.
 const MEMORY_PER_PAGE: usize = 32 * 1024 * 1024;
-/// Longest wait for a page. Clients that do not read their pages must not stop the others.
+/// Maximum number of concurrent pages.
+const MAX_PAGES: usize = 64;
+/// Longest wait for a page. Reads that wait for a leader must not stop the others.
 const PAGE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The memory that calls may hold.
@@ -29,7 +31,7 @@ pub struct MemoryBudget {
     admitted_limit: usize,
     /// Budget for the changes that are passing through the log, which makes several copies of each.
     replicating_bytes: Semaphore,
-    pages: Arc<Semaphore>,
+    pages: Semaphore,
 }
 
 impl MemoryBudget {
@@ -41,14 +43,14 @@ impl MemoryBudget {
             admitted_bytes: Semaphore::new(admitted_limit),
             admitted_limit,
             replicating_bytes: Semaphore::new((memory_limit / 64).clamp(MAX_CHANGE_BYTES, MAX_REPLICATING_BYTES)),
-            pages: Arc::new(Semaphore::new(memory_limit.div_ceil(MEMORY_PER_PAGE))),
+            pages: Semaphore::new(memory_limit.div_ceil(MEMORY_PER_PAGE).min(MAX_PAGES)),
         }
     }
 
     /// Waits for a permit for one page of a list or snapshot. The permit lasts until the result is dropped.
     /// `None` means that the wait timed out: the caller goes ahead without a permit.
-    pub async fn admit_page(&self) -> Option<OwnedSemaphorePermit> {
-        timeout(PAGE_TIMEOUT, self.pages.clone().acquire_owned()).await.ok()?.ok()
+    pub async fn admit_page(&self) -> Option<SemaphorePermit<'_>> {
+        timeout(PAGE_TIMEOUT, self.pages.acquire()).await.ok()?.ok()
     }
 
     /// Waits for permits for a change of `bytes`. They last until the result is dropped.

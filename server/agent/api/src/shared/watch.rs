@@ -6,13 +6,17 @@
 use std::{
     collections::VecDeque,
     pin::Pin,
-    sync::Arc,
-    task::{Poll, ready},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
-use futures_util::{Stream, StreamExt, future::OptionFuture, stream::poll_fn};
+use bytes::{BufMut as _, Bytes};
+use futures_util::{StreamExt as _, future::OptionFuture};
+use http_body_util::StreamBody;
+use hyper::{HeaderMap, body::Frame};
+use prost::Message;
 use quorate_agent_access::Permit;
+use quorate_agent_host::lock;
 use quorate_agent_runtime::driver::{
     ClusterEvent, ClusterEventKind, StartReason, StreamStart, Subscription, ViewCursor,
 };
@@ -26,10 +30,10 @@ use tokio::{
     time::{Instant, Sleep, sleep},
 };
 use tokio_util::sync::WaitForCancellationFutureOwned;
-use tonic::Status;
+use tonic::{Response, Status, body::Body};
 
 use super::{
-    context::{Caller, Context, WatchSlot},
+    context::{Caller, Context, RpcStream, WatchSlot},
     error::ApiError,
 };
 
@@ -246,7 +250,7 @@ pub async fn subscribe(context: &Context, cursor: Option<ViewCursor>) -> Result<
 /// Source of the messages of one watch stream.
 pub trait Watch: Send + 'static {
     /// The messages.
-    type Message: Send;
+    type Message: Message;
 
     /// Returns the next messages to send. An empty list does not end the stream.
     ///
@@ -255,29 +259,56 @@ pub trait Watch: Send + 'static {
     fn next(&mut self) -> impl Future<Output = Result<Vec<Self::Message>, ApiError>> + Send;
 }
 
-/// Turns `watch` into a stream that ends with its error, or when the access rules stop allowing the call of `permit`.
-pub fn stream<W: Watch>(mut watch: W, permit: Permit) -> impl Stream<Item = Result<W::Message, Status>> + Send {
-    let mut batches = Box::pin(async_stream::try_stream! {
-        loop {
-            yield next_if_allowed(&mut watch, &permit).await?;
-        }
-    });
-    // A generator would copy each message into its state. With many streams, that memory is not in the processor's cache.
-    let mut batch = Vec::new().into_iter();
-    poll_fn(move |cx| {
-        loop {
-            if let Some(message) = batch.next() {
-                return Poll::Ready(Some(Ok(message)));
+/// The encoded messages of a watch, in the extensions of its response. They take the place of the body.
+///
+/// tonic keeps a buffer for each stream that is as large as its largest message so far. Here a stream that waits keeps none.
+#[derive(Clone)]
+pub struct EncodedStream(Arc<Mutex<Option<Body>>>);
+
+impl EncodedStream {
+    /// Returns the body of the response.
+    pub fn into_body(self) -> Option<Body> {
+        lock(&self.0).take()
+    }
+}
+
+/// Returns the response for `watch`. It ends with its error, or when the access rules stop allowing the call of `permit`.
+pub fn respond<W: Watch>(mut watch: W, permit: Permit) -> Response<RpcStream<W::Message>> {
+    let frames = async_stream::stream! {
+        let error = loop {
+            match next_if_allowed(&mut watch, &permit).await.map(encode) {
+                Ok(bytes) if bytes.is_empty() => {}
+                Ok(bytes) => yield Ok(Frame::data(bytes)),
+                Err(error) => break error,
             }
-            // A stream that waits keeps no buffer.
-            batch = Vec::new().into_iter();
-            match ready!(batches.poll_next_unpin(cx)) {
-                Some(Ok(messages)) => batch = messages.into_iter(),
-                Some(Err(error)) => return Poll::Ready(Some(Err(error))),
-                None => return Poll::Ready(None),
-            }
-        }
-    })
+        };
+        drop(watch);
+        yield trailers(error.into());
+    };
+    let mut response = Response::new(futures_util::stream::empty().boxed());
+    response.extensions_mut().insert(EncodedStream(Arc::new(Mutex::new(Some(Body::new(StreamBody::new(frames)))))));
+    response
+}
+
+/// Returns the frame that ends a response.
+///
+/// # Errors
+/// The status cannot be written as headers.
+pub fn trailers(status: Status) -> Result<Frame<Bytes>, Status> {
+    let mut trailers = HeaderMap::new();
+    status.add_header(&mut trailers).map(|()| Frame::trailers(trailers))
+}
+
+/// Encodes messages for gRPC: each after a byte that says "not compressed", and its length.
+fn encode<M: Message>(messages: Vec<M>) -> Bytes {
+    let lengths: Vec<usize> = messages.iter().map(Message::encoded_len).collect();
+    let mut bytes = Vec::with_capacity(lengths.iter().map(|length| 1 + size_of::<u32>() + length).sum());
+    for (message, length) in messages.into_iter().zip(lengths) {
+        bytes.put_u8(0);
+        bytes.put_u32(length as u32);
+        message.encode(&mut bytes).expect("a vector has room");
+    }
+    bytes.into()
 }
 
 async fn next_if_allowed<W: Watch>(watch: &mut W, permit: &Permit) -> Result<Vec<W::Message>, ApiError> {

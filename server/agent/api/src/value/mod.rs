@@ -26,7 +26,7 @@ use super::{
         error::ApiError,
         page::{self, PageTokens},
         request::{claimable_path, is_latest},
-        watch::stream,
+        watch::respond,
     },
     staleness::LocalRead,
 };
@@ -242,6 +242,6 @@ impl ValueService for Handlers {
     async fn watch_values(&self, request: Request<v1::WatchValuesRequest>) -> RpcResult<Self::WatchValuesStream> {
         let caller = Caller::of(&request)?;
         let watch = ValueWatch::open(&caller, request.into_inner()).await?;
-        Ok(Response::new(Box::pin(stream(watch, caller.permit))))
+        Ok(respond(watch, caller.permit))
     }
 }

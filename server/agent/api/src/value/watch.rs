@@ -3,19 +3,20 @@
 use quorate_core::{
     access::PathFilter,
     types::{Epoch, Features, Revision},
-    values::{Feed, FeedMessage, Page, Query},
+    values::{ChangesSince, Feed, FeedMessage, Page, Query},
 };
 use quorate_proto::v1::{
     Bookmark, SnapshotReason, ValueDeleted, ValueSnapshot, WatchValuesRequest, WatchValuesResponse,
     watch_values_response::Message,
 };
-use tokio::{sync::OwnedSemaphorePermit, time::Instant};
+use tokio::time::Instant;
 
 use super::{message::value, request::check_reserved_path, visible::check_revision};
 use crate::shared::{
     context::{Caller, WatchSlot, mark_filtered},
     cursor::{ALL_CHANGES, LogPosition},
     error::ApiError,
+    output::LARGE_BYTES,
     relay::ValueChangeReader,
     watch::{BOOKMARK_INTERVAL, FIRST_BOOKMARK_DELAY, Watch},
 };
@@ -33,8 +34,8 @@ pub struct ValueWatch {
     reason: SnapshotReason,
     changes: ValueChangeReader,
     bookmark_at: Instant,
-    /// The memory of the last page, until the transport has taken it.
-    page_permit: Option<OwnedSemaphorePermit>,
+    /// Whether the last input was dropped for lack of memory, and is to be read again in turn.
+    needs_turn: bool,
     _watcher: WatchSlot,
 }
 
@@ -89,25 +90,33 @@ impl ValueWatch {
             reason,
             changes,
             bookmark_at,
-            page_permit: None,
+            needs_turn: false,
             _watcher,
         })
     }
 
     /// Reads a page; none if its revision is compacted.
-    async fn read(&mut self, query: Query) -> Result<Option<Page>, ApiError> {
+    async fn read(&self, query: Query) -> Result<Option<Page>, ApiError> {
         match Box::pin(self.caller.visible_values(query, false, &self.path_filter)).await {
             Err(ApiError::Compacted { .. }) => Ok(None),
             page => page.map(Some),
         }
     }
 
-    /// Gives the feed its next input.
+    /// Gives the feed its next input. A stream that waits for memory holds none, so a large input that finds no room is dropped.
     async fn advance(&mut self) -> Result<(), ApiError> {
-        self.page_permit = None;
+        let context = &self.caller.context;
+        let turn =
+            if std::mem::take(&mut self.needs_turn) { Some(Box::pin(context.output.turn()).await) } else { None };
+        let has_room = |bytes: usize| turn.is_some() || context.output.has_room(bytes);
         if let Some(query) = self.feed.query() {
-            self.page_permit = self.caller.memory.admit_page().await;
+            let _memory = context.memory.admit_page().await;
             let page = self.read(query).await?;
+            let values = page.iter().flat_map(|page| &page.values);
+            if !has_room(values.map(|(path, value)| path.as_str().len() + value.value.len()).sum()) {
+                self.needs_turn = true;
+                return Ok(());
+            }
             self.feed.on_page(page);
             self.changes.reset();
             return Ok(());
@@ -117,6 +126,19 @@ impl ValueWatch {
         }
         let (mut at, max_wait) = (self.feed.revision(), self.bookmark_at - Instant::now());
         let since = self.changes.after(&self.caller.context, &mut at, max_wait).await?;
+        if let ChangesSince::Changes(changes) = &since
+            && !has_room(
+                changes
+                    .iter()
+                    .filter(|change| change.path.as_str().starts_with(&self.prefix))
+                    .map(|change| change.size())
+                    .sum(),
+            )
+        {
+            self.changes.reset();
+            self.needs_turn = true;
+            return Ok(());
+        }
         self.caller.permit.recheck(0).await?;
         let path_filter = self.caller.permit.path_filter();
         if path_filter != self.path_filter {
@@ -150,6 +172,9 @@ impl ValueWatch {
             FeedMessage::Change(changed) => {
                 let (revision, path) = (changed.revision, &changed.path);
                 if self.with_previous && changed.value.as_ref().is_none_or(|new| new.meta.created != revision) {
+                    if !self.caller.output.has_room(LARGE_BYTES) {
+                        drop(Box::pin(self.caller.output.turn()).await);
+                    }
                     let query = Query { path: Some(path.clone()), revision: revision - 1, ..Query::default() };
                     let Some(page) = self.read(query).await?.filter(|page| page.revision < revision) else {
                         return Ok(None);

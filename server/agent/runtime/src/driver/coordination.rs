@@ -5,9 +5,9 @@ use std::{collections::BTreeSet, ops::Deref};
 use quorate_consensus::DiskStats;
 use quorate_core::{
     DepartureKind, DepartureVerdict, Node,
-    coordination::{Reply, State, StateEvent, Update},
+    coordination::{RemainingTimes, Reply, State, StateEvent, Update},
     recovery::Recovery,
-    types::{Duration, Epoch, NodeName, Now, Path, Revision, SessionId},
+    types::{Duration, Epoch, NodeName, Now, Path, Revision},
     values::Usage,
 };
 use tokio::sync::mpsc;
@@ -150,10 +150,10 @@ impl<'a> NodeReader<'a> {
         self.node.reserved_for(self.now, None)
     }
 
-    /// Returns the remaining time of a session, as known here.
+    /// Returns the remaining times of the sessions, as known here.
     #[must_use]
-    pub fn session_remaining(&self, session: SessionId) -> Option<Duration> {
-        self.node.session_remaining(self.now, session)
+    pub fn remaining_times(&self) -> RemainingTimes {
+        self.node.remaining_times(self.now)
     }
 }
 

@@ -40,6 +40,7 @@ pub use cluster_event::{
 };
 pub use coordination::{CommitPosition, NodeReader, PendingCall};
 pub use cursor::ViewCursor;
+use futures_util::FutureExt as _;
 pub use handle::{Departure, Handle, HandleError, Participation};
 pub use leadership::{Leadership, PrimaryLease};
 use quorate_agent_host::{
@@ -53,7 +54,7 @@ use quorate_core::{
     coordination::Update,
     recovery::MAX_PARTICIPANTS,
     status::{ChannelState, NodeStatus, ViewStatus},
-    types::{Address, ClusterUid, Features, Network},
+    types::{Address, ClusterUid, Duration, Features, Instant, Network},
 };
 use quorate_processes::Moment;
 use quorate_proto::store::v1::{AccessRequest, ProgramRequest};
@@ -84,6 +85,8 @@ use crate::{
 const MAX_QUEUED_REQUESTS: usize = 1024;
 /// Maximum number of commands that wait for their outcome.
 const MAX_PENDING_COMMANDS: usize = 1024;
+/// Working time after which the driver lets the connections on its thread run. They carry the heartbeats (L2).
+const MAX_BUSY_TIME: Duration = Duration::from_millis(2);
 
 /// The components of a driver.
 #[derive(Debug)]
@@ -188,6 +191,8 @@ pub struct Driver<T> {
     features: watch::Sender<Features>,
     metrics: Metrics,
     busy_poll: bool,
+    /// Working time since the driver last gave way.
+    busy_time: Duration,
 }
 
 impl<T: Connections> Driver<T> {
@@ -233,6 +238,7 @@ impl<T: Connections> Driver<T> {
             readiness: watch::Sender::new(Readiness::default()),
             metrics: parts.metrics,
             busy_poll: parts.busy_poll,
+            busy_time: Duration::ZERO,
         };
         let handle = Handle {
             requests: sender,
@@ -280,6 +286,10 @@ impl<T: Connections> Driver<T> {
             }
             if let Some(exit) = polling.wait(self.step(cancelled.as_mut())).await {
                 break exit;
+            }
+            if self.busy_time >= MAX_BUSY_TIME {
+                self.busy_time = Duration::ZERO;
+                tokio::task::yield_now().await;
             }
         };
         // Waiting callers learn that no response will come. The last frames and the last write are flushed.
@@ -398,15 +408,23 @@ impl<T: Connections> Driver<T> {
         send_if_changed(&self.cluster, self.node.cluster());
         self.publish_committed();
         self.publish_primary_lease();
-        let now = self.node.view();
+        let current = self.node.view();
         self.view.send_if_modified(|view| {
-            let changed = *view != now;
+            let changed = *view != current;
             if changed {
-                self.metrics.record_view(&now);
-                *view = now;
+                self.metrics.record_view(&current);
+                *view = current;
             }
             changed
         });
+        self.end_step(now.at);
+    }
+
+    /// Records the duration of a step.
+    fn end_step(&mut self, start: Instant) {
+        let duration = self.clock.now().at.since(start);
+        self.busy_time += duration;
+        self.metrics.record_step(duration);
     }
 
     /// Publishes how much of the state readers may see.
@@ -490,7 +508,12 @@ impl<T: Connections> Driver<T> {
         }
     }
 
+    /// Fires the due timers, after the frames that have arrived. So no peer counts as silent while its answer waits here, and
+    /// the wait counts as lateness of this node.
     fn fire_timers(&mut self) {
+        while let Some(event) = self.transport.next().now_or_never() {
+            self.handle(event);
+        }
         for timer in self.timers.take_due(self.clock.now().at) {
             self.handle(Event::Timer(timer));
             if timer == Timer::Heartbeat {
@@ -510,6 +533,7 @@ impl<T: Connections> Driver<T> {
                 };
                 nodes.iter_mut().for_each(|node| self.add_refusal_reasons(node));
                 let _ = reply.send(nodes);
+                self.end_step(now.at);
             }
             Request::Send { to, request, reply } => self.send_request(to, request, reply),
             Request::Database { is_usable, reply } if is_usable(&self.node) => self.consensus.copy_database(reply),
@@ -530,6 +554,7 @@ impl<T: Connections> Driver<T> {
                 let (database, values) = (self.consensus.disk_stats(), self.consensus.values_usage());
                 let (node, now, subscribers) = (&self.node, self.clock.now(), &self.subscribers);
                 read(NodeReader { node, now, subscribers, database, values });
+                self.end_step(now.at);
             }
             Request::Register { spec, calls, reply } => {
                 if let Some(id) = self.recovery.register(calls) {

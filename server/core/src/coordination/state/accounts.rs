@@ -1,13 +1,13 @@
 //! Counts the sessions and *claims* (names and barriers) of each account, and checks its limits (0: unlimited).
 
-use alloc::{collections::BTreeMap, sync::Arc};
+use alloc::sync::Arc;
 
-use super::{Session, limits::check_limit};
+use super::{Session, SharedMap, limits::check_limit};
 use crate::wire::{Denial, LimitKind, Permission};
 
 /// The counts of all accounts that have sessions.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
-pub(super) struct AccountCounts(BTreeMap<Arc<str>, Counts>);
+pub(super) struct AccountCounts(SharedMap<Arc<str>, Counts>);
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 struct Counts {
@@ -17,7 +17,7 @@ struct Counts {
 
 impl AccountCounts {
     pub(super) fn add_session(&mut self, session: &Session) {
-        let counts = self.0.entry(session.account.clone()).or_default();
+        let counts = self.0.get_or_insert(&session.account, Counts::default);
         counts.sessions += 1;
         counts.claims += session.claim_count();
     }

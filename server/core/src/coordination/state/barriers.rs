@@ -303,7 +303,7 @@ impl State {
             None => new,
         };
         if let Some(group) = awaited_group(&barrier) {
-            self.group_barriers.entry(group.clone()).or_default().insert(path.clone());
+            self.group_barriers.get_or_insert(group, BTreeSet::new).insert(path.clone());
         }
         self.barriers.insert(path.clone(), barrier);
         self.count_barrier(path, 1);

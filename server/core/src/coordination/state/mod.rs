@@ -23,18 +23,16 @@ mod sessions;
 #[cfg(test)]
 mod tests;
 
-use alloc::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    vec::Vec,
-};
+use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 
 pub use barrier::MissingParties;
 pub(super) use barriers::call_digest;
 pub use changes::{BarrierStep, Binding, EndCause, SessionInfo, StateChange, StateEvent};
 pub use limits::{MAX_DELAY, TTL_RANGE};
 pub use name::Name;
+pub use record::Records;
 
+use super::shared_map::SharedMap;
 pub use crate::wire::{
     AbortReason,
     snapshot::{
@@ -44,11 +42,11 @@ pub use crate::wire::{
 };
 use crate::{
     settings::Limits,
-    types::{Duration, Epoch, Path, Revision, Secret, SessionId, Token},
+    types::{Duration, Epoch, Identity, Path, Revision, Secret, SessionId, Token},
     wire::{Act, Begin, Denial, Done, Entrance, Entry, EntryKind, NameKind, Participant, Permission, Request},
 };
 
-/// The coordination state.
+/// The coordination state. A clone takes constant time.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct State {
     /// The epoch with which the state began. Sessions of earlier epochs were lost.
@@ -59,28 +57,32 @@ pub struct State {
     begin: Option<Begin>,
     /// The entry applied last.
     revision: Revision,
-    sessions: BTreeMap<SessionId, Session>,
+    sessions: SharedMap<SessionId, Session>,
     /// The sessions by the ids of the requests that opened them.
-    by_request_id: BTreeMap<Arc<str>, SessionId>,
+    by_request_id: SharedMap<Arc<str>, SessionId>,
     /// Number of sessions of each client.
-    clients: BTreeMap<Arc<str>, usize>,
+    clients: SharedMap<Arc<str>, usize>,
+    /// Number of sessions with each time to live.
+    ttls: SharedMap<Duration, usize>,
+    /// The sessions of agents, with their members.
+    agents: SharedMap<SessionId, Identity>,
     accounts: accounts::AccountCounts,
     /// The revision of the access rules.
     rules_revision: u64,
     /// The sessions of each group.
-    groups: BTreeMap<Arc<str>, BTreeSet<SessionId>>,
-    names: BTreeMap<Path, Name>,
+    groups: SharedMap<Arc<str>, BTreeSet<SessionId>>,
+    names: SharedMap<Path, Name>,
     /// Whether no name is granted yet, because clients may still rely on sessions that were lost with the previous
     /// state.
     held_off: bool,
-    barriers: BTreeMap<Path, Barrier>,
+    barriers: SharedMap<Path, Barrier>,
     unused_barriers: barriers::UnusedBarriers,
     /// Whether a request has shown that the cluster uses the feature `barrier-results`.
     has_barrier_results: bool,
     /// The highest generation of any removed barrier. Without results, new barriers continue from there.
     max_generation: u64,
     /// The barriers that wait for each group.
-    group_barriers: BTreeMap<Arc<str>, BTreeSet<Path>>,
+    group_barriers: SharedMap<Arc<str>, BTreeSet<Path>>,
     /// Approximate size of the whole state, in bytes.
     bytes: usize,
 }
@@ -172,6 +174,21 @@ impl State {
         self.sessions.values()
     }
 
+    /// Returns the sessions from this one on.
+    pub fn sessions_from<'a>(&'a self, id: &'a SessionId) -> impl Iterator<Item = &'a Session> {
+        self.sessions.iter_from(id).map(|(_, session)| session)
+    }
+
+    /// Returns the latest session of an agent.
+    pub(super) fn agent_session(&self, member: &Identity) -> Option<&Session> {
+        self.session(*self.agents.iter().rfind(|(_, agent)| *agent == member)?.0)
+    }
+
+    /// Returns the longest time to live of any session.
+    pub(super) fn longest_ttl(&self) -> Option<Duration> {
+        self.ttls.iter().next_back().map(|(ttl, _)| *ttl)
+    }
+
     /// A name that is held, queued for or reserved.
     #[must_use]
     pub fn name(&self, path: &str) -> Option<&Name> {
@@ -179,8 +196,8 @@ impl State {
     }
 
     /// Returns the names from this path on, in order.
-    pub fn names_from<'a>(&'a self, path: &str) -> impl Iterator<Item = (&'a Path, &'a Name)> {
-        self.names.range::<str, _>((core::ops::Bound::Included(path), core::ops::Bound::Unbounded))
+    pub fn names_from<'a>(&'a self, path: &'a str) -> impl Iterator<Item = (&'a Path, &'a Name)> {
+        self.names.iter_from(path)
     }
 
     /// A barrier.
@@ -190,9 +207,8 @@ impl State {
     }
 
     /// Returns the barriers from this path on, in order.
-    pub fn barriers_from<'a>(&'a self, path: &str) -> impl Iterator<Item = (&'a Path, &'a Barrier)> {
-        let all = self.barriers.range::<str, _>((core::ops::Bound::Included(path), core::ops::Bound::Unbounded));
-        all.filter(|(_, barrier)| !barrier.is_unused())
+    pub fn barriers_from<'a>(&'a self, path: &'a str) -> impl Iterator<Item = (&'a Path, &'a Barrier)> {
+        self.barriers.iter_from(path).filter(|(_, barrier)| !barrier.is_unused())
     }
 
     /// Returns the approximate size of the state, in bytes.
@@ -386,7 +402,7 @@ impl Step<'_> {
 }
 
 /// Removes an item from the set of its group, and drops the set when it is empty.
-fn remove_from_group<T: Ord>(sets: &mut BTreeMap<Arc<str>, BTreeSet<T>>, group: &str, item: &T) {
+fn remove_from_group<T: Ord + Clone>(sets: &mut SharedMap<Arc<str>, BTreeSet<T>>, group: &str, item: &T) {
     if let Some(set) = sets.get_mut(group) {
         set.remove(item);
         if set.is_empty() {

@@ -107,9 +107,9 @@ impl Step<'_> {
             return Ok(Done::Held { token: self.token() });
         }
         self.state.add_claim(session, &claim.path, claim.value.len());
-        let name = self.state.names.entry(claim.path.clone()).or_insert_with(|| Name::new(claim.kind));
+        let name = self.state.names.get_or_insert(&claim.path, || Name::new(claim.kind));
         name.enqueue(self.revision, waiter);
-        Ok(Done::Queued { ahead: name.ahead(session).unwrap_or_default() })
+        Ok(Done::Queued { ahead: name.queue.len() as u32 - 1 })
     }
 
     pub(super) fn release(
@@ -263,7 +263,7 @@ impl Step<'_> {
 
     fn acquire_new(&mut self, path: &Path, kind: NameKind, waiter: Waiter) {
         self.state.add_claim(waiter.session, path, waiter.value.len());
-        self.state.names.entry(path.clone()).or_insert_with(|| Name::new(kind));
+        self.state.names.get_or_insert(path, || Name::new(kind));
         self.add_holder(path, waiter);
     }
 

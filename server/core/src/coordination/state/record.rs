@@ -1,51 +1,54 @@
 //! Converts the coordination state to snapshot records, and restores it from them.
 
-use alloc::{boxed::Box, collections::BTreeSet, sync::Arc, vec::Vec};
+use alloc::{
+    boxed::Box,
+    collections::{BTreeSet, VecDeque},
+    sync::Arc,
+};
 
-use super::{Barrier, BarrierPart, Holder, Name, Record, State};
-use crate::wire::{Arrival, Outcome};
+use super::{Barrier, BarrierPart, Holder, Name, Record, Session, State};
+use crate::{
+    types::{Path, SessionId},
+    wire::{Arrival, Outcome},
+};
+
+/// The records of a state, without clocks. They are made one object at a time, from a copy that shrinks.
+#[derive(Clone, Hash, Debug)]
+pub struct Records {
+    /// The remaining records of the present object.
+    ready: VecDeque<Record>,
+    rest: State,
+}
+
+impl Iterator for Records {
+    type Item = Record;
+
+    fn next(&mut self) -> Option<Record> {
+        let State { sessions, names, barriers, .. } = &mut self.rest;
+        if let Some(record) = self.ready.pop_front() {
+            return Some(record);
+        }
+        if let Some((_, session)) = sessions.pop_first() {
+            return Some(Record::Session(Session { names: <_>::default(), barriers: <_>::default(), ..session }));
+        } else if let Some((path, name)) = names.pop_first() {
+            self.ready.extend(name_records(&path, name));
+        } else if let Some((path, barrier)) = barriers.pop_first() {
+            self.ready.extend(barrier_records(&path, &barrier));
+        }
+        self.ready.pop_front()
+    }
+}
 
 impl State {
     /// The state as records, without clocks.
     #[must_use]
-    pub fn records(&self) -> Vec<Record> {
+    pub fn records(&self) -> Records {
         let (origin, epoch, begin, revision) = (self.origin, self.epoch, self.begin.clone(), self.revision);
         let (generations, held_off, rules_revision) = (self.max_generation, self.held_off, self.rules_revision);
         let has_barrier_results = self.has_barrier_results;
         let head =
             Record::Head { origin, epoch, begin, revision, generations, held_off, rules_revision, has_barrier_results };
-        let mut records = Vec::from([head]);
-        records.extend(self.sessions.values().cloned().map(|mut session| {
-            session.names.clear();
-            session.barriers.clear();
-            Record::Session(session)
-        }));
-        for (path, name) in &self.names {
-            let Name { kind, holders, queue, reservation: delayed, .. } = name;
-            records.push(Record::Name { path: path.clone(), kind: *kind, delayed: *delayed });
-            records.extend(holders.iter().map(|(session, holder)| Record::Holder {
-                path: path.clone(),
-                session: *session,
-                // The record of the session has its label.
-                holder: Holder { label: Arc::default(), ..holder.clone() },
-            }));
-            records.extend(queue.iter().map(|(position, waiter)| Record::Waiter {
-                path: path.clone(),
-                position: *position,
-                waiter: waiter.clone(),
-            }));
-        }
-        for (path, barrier) in &self.barriers {
-            records.push(Record::Barrier { path: path.clone(), barrier: Box::new(without_parts(barrier)) });
-            records.extend(parts(barrier).map(|part| Record::BarrierPart { path: path.clone(), part }));
-        }
-        for session in self.sessions.values() {
-            records.extend(session.barriers.iter().filter_map(|path| {
-                let participant = self.barriers.get(path)?.visitors.name(session.id)?.clone();
-                Some(Record::Visit { path: path.clone(), session: session.id, participant })
-            }));
-        }
-        records
+        Records { ready: VecDeque::from([head]), rest: self.clone() }
     }
 
     /// Adds a record to a state that is being restored. Records that make no sense are ignored.
@@ -83,13 +86,15 @@ impl State {
                 if self.sessions.contains_key(&session) && self.names.contains_key(&path) {
                     let holder = Holder { label: self.label(session), ..holder };
                     self.add_claim(session, &path, holder.value.len());
-                    self.names.entry(path).and_modify(|name| drop(name.holders.insert(session, holder)));
+                    self.names.get_mut(&path).map(|name| name.holders.insert(session, holder));
                 }
             }
             Record::Waiter { path, position, waiter } => {
                 if self.sessions.contains_key(&waiter.session) && self.names.contains_key(&path) {
                     self.add_claim(waiter.session, &path, waiter.value.len());
-                    self.names.entry(path).and_modify(|name| name.enqueue(position, waiter));
+                    if let Some(name) = self.names.get_mut(&path) {
+                        name.enqueue(position, waiter);
+                    }
                 }
             }
             Record::Barrier { path, barrier } => self.adopt_plan(&path, *barrier),
@@ -104,6 +109,29 @@ impl State {
             Record::Clock(_) => {}
         }
     }
+}
+
+fn name_records(path: &Path, name: Name) -> impl Iterator<Item = Record> {
+    let head = Record::Name { path: path.clone(), kind: name.kind, delayed: name.reservation };
+    // The record of the session has its label.
+    let holder = |(session, holder)| Record::Holder {
+        path: path.clone(),
+        session,
+        holder: Holder { label: Arc::default(), ..holder },
+    };
+    let waiter = |(position, waiter)| Record::Waiter { path: path.clone(), position, waiter };
+    core::iter::once(head).chain(name.holders.into_iter().map(holder)).chain(name.queue.into_iter().map(waiter))
+}
+
+fn barrier_records(path: &Path, barrier: &Barrier) -> impl Iterator<Item = Record> {
+    let head = Record::Barrier { path: path.clone(), barrier: Box::new(without_parts(barrier)) };
+    let parts = parts(barrier).map(|part| Record::BarrierPart { path: path.clone(), part });
+    let visit = |(session, participant): (SessionId, &Arc<str>)| Record::Visit {
+        path: path.clone(),
+        session,
+        participant: participant.clone(),
+    };
+    core::iter::once(head).chain(parts).chain(barrier.visitors.iter().map(visit))
 }
 
 fn without_parts(barrier: &Barrier) -> Barrier {

@@ -1,6 +1,6 @@
 //! Applies the log entries that open, renew and end sessions.
 
-use alloc::{sync::Arc, vec::Vec};
+use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 
 use super::{Clock, EndCause, Session, StateEvent, Step, TTL_RANGE, limits::check_limit, remove_from_group};
 use crate::{
@@ -50,9 +50,9 @@ impl Step<'_> {
 
     /// Ends the sessions of agents that are not in the new view.
     pub(super) fn end_departed(&mut self, members: &[Participant]) {
-        let is_gone = |member: &Identity| members.iter().all(|participant| participant.identity != *member);
-        let gone = self.state.sessions.values().filter(|session| session.member.as_ref().is_some_and(is_gone));
-        let gone: Vec<SessionId> = gone.map(|session| session.id).collect();
+        let present: BTreeSet<&Identity> = members.iter().map(|participant| &participant.identity).collect();
+        let gone = self.state.agents.iter().filter(|(_, member)| !present.contains(member));
+        let gone: Vec<SessionId> = gone.map(|(session, _)| *session).collect();
         for session in gone {
             self.end_session(session, EndCause::Expired, false);
         }
@@ -87,12 +87,16 @@ impl super::State {
     pub(super) fn add_session(&mut self, session: Session) {
         self.bytes += session.bytes();
         self.accounts.add_session(&session);
-        *self.clients.entry(session.client.clone()).or_default() += 1;
+        self.clients.count(&session.client, 1);
+        self.ttls.count(&session.ttl, 1);
+        if let Some(member) = &session.member {
+            self.agents.insert(session.id, member.clone());
+        }
         if let Some(request) = &session.request {
             self.by_request_id.insert(request.clone(), session.id);
         }
         if !session.group.is_empty() {
-            self.groups.entry(session.group.clone()).or_default().insert(session.id);
+            self.groups.get_or_insert(&session.group, BTreeSet::new).insert(session.id);
         }
         self.sessions.insert(session.id, session);
     }
@@ -101,12 +105,9 @@ impl super::State {
         let session = self.sessions.remove(&id)?;
         self.bytes -= session.bytes();
         self.accounts.remove_session(&session);
-        if let Some(count) = self.clients.get_mut(&session.client) {
-            *count -= 1;
-            if *count == 0 {
-                self.clients.remove(&session.client);
-            }
-        }
+        self.clients.count(&session.client, -1);
+        self.ttls.count(&session.ttl, -1);
+        self.agents.remove(&id);
         if let Some(request) = &session.request {
             self.by_request_id.remove(request);
         }

@@ -71,7 +71,7 @@ impl Fixture {
             follower.apply(&entry, None);
             assert_eq!(follower, self.state, "a member comes to the same");
             let mut restored = State::default();
-            self.state.records().into_iter().for_each(|record| restored.restore(record));
+            self.state.records().for_each(|record| restored.restore(record));
             assert_eq!(restored, self.state, "a snapshot has everything");
         } else {
             assert_eq!(before, self.state, "what is denied changes nothing");
@@ -279,7 +279,7 @@ fn with_manual_failover_only_an_operator_frees_the_name_of_a_lost_instance() {
     let mut timers = Timers::default();
     let clock = fixture.clocks.last().cloned().unwrap();
     timers.start(Instant::ZERO + Duration::from_secs(1 << 30), clock);
-    assert_eq!(timers.due(Instant::ZERO + Duration::from_secs(1 << 33)), []);
+    assert_eq!(timers.pop_due(Instant::ZERO + Duration::from_secs(1 << 33)), None);
     let next = fixture.open();
     assert_eq!(fixture.lock(next, Mode::Exclusive, true), Ok(Done::Queued { ahead: 0 }));
     assert_eq!(fixture.holders(), []);
@@ -439,7 +439,7 @@ fn state_round_trips_through_records_and_leaks_nothing() {
             fixture.enter(*session, &group).unwrap();
         }
     }
-    let records: Vec<Record> = fixture.state.records();
+    let records: Vec<Record> = fixture.state.records().collect();
     let mut restored = State::default();
     records.into_iter().for_each(|record| restored.restore(record));
     assert_eq!(restored, fixture.state);
