@@ -3852,6 +3852,9 @@ pub struct Beat {
     /// Index of the last entry of the cluster database's log that the sender has applied; 0 if unknown.
     #[prost(uint64, tag = "12")]
     pub applied_index: u64,
+    /// How far the sender distrusts its own timers, 0 to 8. Both ends extend their timeouts by the larger of their two values.
+    #[prost(uint32, tag = "13")]
+    pub distrust_level: u32,
 }
 impl ::prost::Name for Beat {
     const NAME: &'static str = "Beat";
@@ -4045,7 +4048,7 @@ pub struct Payload {
     /// The content.
     #[prost(
         oneof = "payload::Kind",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20"
     )]
     pub kind: ::core::option::Option<payload::Kind>,
 }
@@ -4111,6 +4114,9 @@ pub mod payload {
         /// A message of the recovery layer.
         #[prost(message, tag = "19")]
         Recovery(super::RecoveryTalk),
+        /// First phase of a transition, as a difference. Needs the feature `large-clusters`.
+        #[prost(message, tag = "20")]
+        PrepareDiff(super::PrepareDiff),
     }
 }
 impl ::prost::Name for Payload {
@@ -4511,6 +4517,32 @@ impl ::prost::Name for Prepare {
         "/quorate.peer.v1.Prepare".into()
     }
 }
+/// First phase of a transition, with the members as the difference from an earlier view.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PrepareDiff {
+    /// The proposed view.
+    #[prost(message, optional, tag = "1")]
+    pub id: ::core::option::Option<ViewId>,
+    /// The earlier view.
+    #[prost(message, optional, tag = "2")]
+    pub base: ::core::option::Option<ViewId>,
+    /// The members that the earlier view lacks.
+    #[prost(message, repeated, tag = "3")]
+    pub added: ::prost::alloc::vec::Vec<Member>,
+    /// All members in rank order, as positions among those of the earlier view, followed by the added ones.
+    #[prost(uint32, repeated, tag = "4")]
+    pub positions: ::prost::alloc::vec::Vec<u32>,
+}
+impl ::prost::Name for PrepareDiff {
+    const NAME: &'static str = "PrepareDiff";
+    const PACKAGE: &'static str = "quorate.peer.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.peer.v1.PrepareDiff".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.peer.v1.PrepareDiff".into()
+    }
+}
 /// The sender has stored its promise on disk, and has left the old view.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Promise {
@@ -4600,7 +4632,7 @@ impl ::prost::Name for History {
 /// Second phase of a transition: install the view. Earlier views that the receiver lacks were sent before, as History.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Commit {
-    /// The view.
+    /// The view. With the feature `large-clusters` it may have no members, and then has those of the proposal.
     #[prost(message, optional, tag = "1")]
     pub view: ::core::option::Option<ViewRecord>,
 }
@@ -5216,6 +5248,8 @@ pub enum RejectReason {
     NotMember = 3,
     /// The receiver is leaving the cluster.
     Leaving = 4,
+    /// The receiver lacks the view that a PrepareDiff refers to, and needs a Prepare.
+    UnknownBase = 5,
 }
 impl RejectReason {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -5229,6 +5263,7 @@ impl RejectReason {
             Self::Outranked => "REJECT_REASON_OUTRANKED",
             Self::NotMember => "REJECT_REASON_NOT_MEMBER",
             Self::Leaving => "REJECT_REASON_LEAVING",
+            Self::UnknownBase => "REJECT_REASON_UNKNOWN_BASE",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -5239,6 +5274,7 @@ impl RejectReason {
             "REJECT_REASON_OUTRANKED" => Some(Self::Outranked),
             "REJECT_REASON_NOT_MEMBER" => Some(Self::NotMember),
             "REJECT_REASON_LEAVING" => Some(Self::Leaving),
+            "REJECT_REASON_UNKNOWN_BASE" => Some(Self::UnknownBase),
             _ => None,
         }
     }

@@ -10,6 +10,7 @@ mod barrier;
 mod barrier_state;
 mod coordination;
 mod entry;
+mod proposal;
 mod recovery;
 mod request;
 mod roles;
@@ -25,6 +26,7 @@ pub use barrier::{
 };
 pub use coordination::{Batch, CoordinationMessage, Head, LogState, SnapshotChunk};
 pub use entry::{Begin, Entry, EntryKind, Participant};
+pub use proposal::{Proposal, ProposalDiff};
 pub use recovery::{
     Orders, ParticipantReport, Phase, RecoveryMessage, Stage, StatusReport, TicketLease, UnitOrder, UnitReport,
     UnitState,
@@ -37,8 +39,8 @@ pub use safety::{FenceAction, FenceJob, FenceResult, Guard, NodeOrders, NodeSafe
 pub use site::{SiteProblem, SiteState, SiteTicket};
 
 use crate::types::{
-    Address, ClusterUid, Duration, Epoch, Features, Grant, Identity, Incarnation, Loss, Members, Network, NodeName,
-    Profile, Suffrage, ViewId, ViewRecord, Voter, VoterSets,
+    Address, ClusterUid, Duration, Epoch, Features, Grant, Identity, Incarnation, Loss, Network, NodeName, Profile,
+    Suffrage, ViewId, ViewRecord, Voter, VoterSets,
 };
 
 /// Lowest version of the protocol this core speaks.
@@ -167,8 +169,8 @@ pub struct Beat {
     pub held: Duration,
     /// Whether the sender needs the link.
     pub wanted: bool,
-    /// Whether the timers of the sender have run late, so that it extends its timeouts.
-    pub distrust: bool,
+    /// How far the sender distrusts its timers, 0 to 8. Both ends extend their timeouts by the larger of their values.
+    pub distrust: u32,
     /// Whether the sender must notice soon if the receiver falls silent. Both then send heartbeats at the full rate.
     pub prompt: bool,
     /// Longest interval between heartbeats that is enough for the sender. Both ends use the longer of their two values.
@@ -234,6 +236,8 @@ pub enum Payload {
     Evictions(Vec<Eviction>),
     /// First phase: promise this view and leave the old one.
     Prepare(Arc<Proposal>),
+    /// The same, as the difference from a view that the receiver had.
+    PrepareDiff(Arc<ProposalDiff>),
     /// The promise is durable and the old view was left.
     Promise {
         /// The proposed view.
@@ -266,7 +270,8 @@ pub enum Payload {
         /// Whether no more follow.
         last: bool,
     },
-    /// Second phase: install the view. The views that the receiver lacks were sent before.
+    /// Second phase: install the view. The views that the receiver lacks were sent before. A view without members
+    /// has those of the proposal.
     Commit(Arc<ViewRecord>),
     /// The view is installed.
     Installed {
@@ -456,15 +461,6 @@ pub struct Eviction {
     pub reason: String,
 }
 
-/// A proposed view.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct Proposal {
-    /// Its identity.
-    pub id: ViewId,
-    /// Its members in rank order.
-    pub members: Members,
-}
-
 /// Why a proposal is refused.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum RejectReason {
@@ -476,4 +472,6 @@ pub enum RejectReason {
     NotMember,
     /// The receiver is leaving.
     Leaving,
+    /// The receiver lacks the view that a difference refers to, and needs the whole proposal.
+    UnknownBase,
 }

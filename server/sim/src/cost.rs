@@ -63,6 +63,7 @@ fn of_payload(payload: &Payload) -> usize {
         }
         Payload::Views(views) | Payload::History { views, .. } => views.iter().map(|view| of_view(view)).sum(),
         Payload::Prepare(proposal) => proposal.members.len(),
+        Payload::PrepareDiff(diff) => diff.added.len() + diff.positions.len() / 8,
         Payload::Commit(view) => of_view(view),
         Payload::Coordination(CoordinationMessage::Snapshot(chunk)) => chunk.records.len(),
         Payload::Coordination(CoordinationMessage::Entries(batch)) => {

@@ -17,7 +17,10 @@
 //!
 //! [`join`] is an episode for the beginning of a run: agents that start together join together (V7).
 
-use quorate_core::{settings::MAX_VOTERS, types::Duration};
+use quorate_core::{
+    settings::MAX_VOTERS,
+    types::{Duration, MAX_SMALL_CLUSTER},
+};
 
 use crate::{
     fault::{Fault, TriggeredFault},
@@ -28,8 +31,6 @@ use crate::{
 
 /// How long the cluster is observed after a harmless fault, and after it has merged again.
 const OBSERVE_TIME: Duration = Duration::from_secs(20);
-/// Largest cluster in which every node watches all others.
-const MAX_FULL_MESH: usize = 9;
 /// Duration of a long split, in which the reports of the other side are forgotten.
 const LONG_SPLIT: Duration = Duration::from_secs(80);
 /// Time limit for all hosts to merge again.
@@ -196,7 +197,7 @@ fn expect_one_view(world: &mut World, invariant: &'static str, first_install: us
         // The nodes of a small remainder of a large cluster may not know each other, since no node watches all others
         // there. They must find each other first, and nodes that no peer remembers are found only after all faults are
         // repaired.
-        let need_discovery = world.hosts.len() > MAX_FULL_MESH && hosts.len() * 3 <= world.hosts.len() * 2;
+        let need_discovery = world.hosts.len() > MAX_SMALL_CLUSTER && hosts.len() * 3 <= world.hosts.len() * 2;
         let is_merge = need_discovery && sizes.len() <= MAX_DISCOVERY_VIEWS && sizes.is_sorted();
         if sizes != [hosts.len()] && !is_merge {
             let message = format!("n{host} installs views of {sizes:?} members where one of {} will do", hosts.len());
@@ -319,7 +320,7 @@ fn split(world: &mut World, sides: &[Vec<usize>], span: Duration) {
 /// Checks that no side breaks up while the sides merge: views only grow, and there are few of them. In a cluster where
 /// not every node watches all others, a side may be found piece by piece.
 fn expect_growing_views(world: &mut World, first_install: usize, sides: usize) {
-    if world.hosts.len() > MAX_FULL_MESH {
+    if world.hosts.len() > MAX_SMALL_CLUSTER {
         return;
     }
     for host in 0..world.hosts.len() {

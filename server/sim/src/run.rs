@@ -21,7 +21,7 @@ pub use crate::{
 
 /// The random runs of `make check-seeds`: how many seeds, from 1, of each size. Most mutants in
 /// `server/sim/mutants` name one of these runs.
-const CHECKED_RUNS: [(u64, RunConfig); 11] = [
+const CHECKED_RUNS: [(u64, RunConfig); 12] = [
     (24, RunConfig::NESTED),
     (150, RunConfig::SITES),
     (60, RunConfig::TICKETS),
@@ -32,6 +32,7 @@ const CHECKED_RUNS: [(u64, RunConfig); 11] = [
     (300, RunConfig::EAGER),
     (60, RunConfig::LARGE),
     (12, RunConfig::WIDE),
+    (16, RunConfig::OVERLOAD),
     (20, RunConfig { quorum: true, services: true, ..RunConfig::LARGE }),
 ];
 

@@ -34,8 +34,12 @@ async fn g1_five_nodes_upgrade_and_downgrade_under_load() {
     let previous = PreviousRelease::find();
     let (old, new) = (previous.file("quorated"), agent_program());
     let sizes = [("berlin", 5), ("paris", 1), ("rome", 1)];
-    let flags =
-        ["--disable-feature=named-risks", "--disable-feature=member-cursors", "--disable-feature=barrier-results"];
+    let flags = [
+        "--disable-feature=named-risks",
+        "--disable-feature=member-cursors",
+        "--disable-feature=barrier-results",
+        "--disable-feature=large-clusters",
+    ];
     let mut sites = Sites::form_with_program(&sizes, &old, &flags).await;
     let (fixture, shop, client) = (ServiceFixture::default(), TicketService::default(), client(sites.site("berlin")));
     shop.define_in_all(&sites, &["berlin", "paris"]).await;

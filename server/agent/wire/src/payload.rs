@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use quorate_core::{
     types::{Duration, Features, Incarnation, NodeName, Profile},
-    wire::{Eviction, Payload, Proposal, Report, Stamp, Unreached},
+    wire::{Eviction, Payload, Proposal, ProposalDiff, Report, Stamp, Unreached},
 };
 use quorate_proto::peer::v1::{self as pb, payload::Kind};
 
@@ -33,6 +33,12 @@ pub(super) fn encode(payload: &Payload) -> pb::Payload {
         Payload::Prepare(proposal) => Kind::Prepare(pb::Prepare {
             id: Some(view_id_to_pb(&proposal.id)),
             members: members_to_pb(&proposal.members),
+        }),
+        Payload::PrepareDiff(diff) => Kind::PrepareDiff(pb::PrepareDiff {
+            id: Some(view_id_to_pb(&diff.id)),
+            base: Some(view_id_to_pb(&diff.base)),
+            added: members_to_pb(&diff.added),
+            positions: diff.positions.clone(),
         }),
         Payload::Promise { id, head } => {
             Kind::Promise(pb::Promise { id: Some(view_id_to_pb(id)), head: head.as_ref().map(view_id_to_pb) })
@@ -81,6 +87,12 @@ pub(super) fn decode(payload: pb::Payload) -> Result<Payload, WireError> {
             id: view_id("prepare.id", from.id)?,
             members: members(from.members)?,
         })),
+        Kind::PrepareDiff(from) => Payload::PrepareDiff(Arc::new(ProposalDiff {
+            id: view_id("prepare_diff.id", from.id)?,
+            base: view_id("prepare_diff.base", from.base)?,
+            added: members(from.added)?.to_vec(),
+            positions: list("prepare_diff.positions", from.positions, Ok)?,
+        })),
         Kind::Promise(from) => {
             Payload::Promise { id: view_id("promise.id", from.id)?, head: maybe_view_id("promise.head", from.head)? }
         }
@@ -114,7 +126,7 @@ pub(super) fn decode(payload: pb::Payload) -> Result<Payload, WireError> {
 }
 
 fn stamp_to_pb(stamp: &Stamp) -> pb::Stamp {
-    pb::Stamp { origin: stamp.origin.to_string(), boot_count: stamp.boot, number: stamp.number }
+    pb::Stamp { origin: stamp.origin.as_str().to_owned(), boot_count: stamp.boot, number: stamp.number }
 }
 
 fn stamp(from: pb::Stamp) -> Result<Stamp, WireError> {
@@ -136,7 +148,7 @@ fn report_to_pb(report: &Report) -> pb::Report {
         since_incarnation: report.since.map_or(0, |since| since.0),
         leaving: report.leaving,
         endpoints: endpoints_to_pb(&report.endpoints),
-        reached: report.reached.iter().map(NodeName::to_string).collect(),
+        reached: report.reached.iter().map(|name| name.as_str().to_owned()).collect(),
         unreached: report.unreached.iter().map(unreached).collect(),
         unresponsive: report.unresponsive.iter().map(NodeName::to_string).collect(),
         cluster_uid: quorum::maybe_uid_to_pb(report.cluster),

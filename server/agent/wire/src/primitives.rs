@@ -50,7 +50,7 @@ enum_conversions!(goodbye_to_pb, goodbye, Goodbye, pb::CloseReason, "close.reaso
 });
 
 enum_conversions!(reject_to_pb, reject, RejectReason, pb::RejectReason, "reject.reason", {
-    Promised, Outranked, NotMember, Leaving
+    Promised, Outranked, NotMember, Leaving, UnknownBase
 });
 
 enum_conversions!(cause_kind_to_pb, cause_kind, CauseKind, v1::CauseKind, "cause.kind", {
@@ -64,7 +64,7 @@ pub(super) fn nanos(duration: Duration) -> u64 {
 /// Converts a node's identity to protobuf.
 pub fn identity_to_pb(identity: &Identity) -> pb::Identity {
     pb::Identity {
-        name: identity.name.to_string(),
+        name: identity.name.as_str().to_owned(),
         node_id: identity.id.0.to_vec(),
         boot_count: identity.boot.count,
         boot_id: identity.boot.id.to_vec(),

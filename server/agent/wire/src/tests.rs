@@ -14,8 +14,8 @@ use quorate_core::{
         VoterSets, WallTime,
     },
     wire::{
-        Beat, Eviction, Frame, Goodbye, Hello, Payload, Proposal, QuorumMessage, Refusal, RejectReason, Report, Stamp,
-        Unreached, Validity, Vote,
+        Beat, Eviction, Frame, Goodbye, Hello, Payload, Proposal, ProposalDiff, QuorumMessage, Refusal, RejectReason,
+        Report, Stamp, Unreached, Validity, Vote,
     },
 };
 use quorate_proto::peer::v1 as pb;
@@ -181,7 +181,13 @@ fn payloads() -> Vec<Payload> {
         profile: Arc::default(),
         ..Report::clone(&report())
     };
-    let reasons = [RejectReason::Promised, RejectReason::Outranked, RejectReason::NotMember, RejectReason::Leaving];
+    let reasons = [
+        RejectReason::Promised,
+        RejectReason::Outranked,
+        RejectReason::NotMember,
+        RejectReason::Leaving,
+        RejectReason::UnknownBase,
+    ];
     let id = view_id(6);
     let mut all = vec![
         Payload::Summary {
@@ -199,6 +205,12 @@ fn payloads() -> Vec<Payload> {
         Payload::FetchHistory { id: id.clone(), known: vec![view_id(1), view_id(2)] },
         Payload::History { id: id.clone(), views: vec![view()], last: false },
         Payload::History { id: id.clone(), views: vec![], last: true },
+        Payload::PrepareDiff(Arc::new(ProposalDiff {
+            id: id.clone(),
+            base: id.clone(),
+            added: view().members.to_vec(),
+            positions: vec![2, 0, 300],
+        })),
         Payload::Commit(view()),
         Payload::Installed { id: id.clone() },
         Payload::Stable { id: id.clone(), install: Duration::from_nanos(17) },
@@ -232,7 +244,7 @@ fn frames() -> Vec<Frame> {
         echo: 3,
         held: Duration::from_nanos(99),
         wanted: true,
-        distrust: false,
+        distrust: 0,
         prompt: true,
         period: Duration::from_millis(100),
         lease: Some(Validity { epoch: Epoch(7), left: Duration::from_millis(300) }),
@@ -244,7 +256,7 @@ fn frames() -> Vec<Frame> {
         Frame::Hello(hello(None)),
         Frame::Welcome(hello(Some("default"))),
         Frame::Beat(beat.clone()),
-        Frame::Beat(Beat { wanted: false, distrust: true, lease: None, vote, ..beat }),
+        Frame::Beat(Beat { wanted: false, distrust: 5, lease: None, vote, ..beat }),
         Frame::LinkReset { own: 1, peer: 0 },
         Frame::LinkAck { own: 1, peer: 2, ack: 3 },
     ];

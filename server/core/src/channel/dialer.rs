@@ -129,6 +129,11 @@ impl Dialer {
         self.targets.get(address)?.peer.as_ref()
     }
 
+    /// Whether an address stopped being a target while it was dialled.
+    pub fn is_withdrawn(&self, address: &Address) -> bool {
+        self.targets.get(address).is_some_and(|target| !target.wanted)
+    }
+
     /// Returns the number of targets.
     pub fn len(&self) -> usize {
         self.targets.len()

@@ -40,9 +40,9 @@ impl Distrust {
         self.level
     }
 
-    /// Returns a timeout, extended according to the level.
-    pub fn extend(self, timeout: Duration) -> Duration {
-        timeout * (self.level + 1)
+    /// Returns a timeout, extended according to the level, or to that of the peer if it is higher.
+    pub fn extend(self, timeout: Duration, peer_level: u32) -> Duration {
+        timeout * (self.level.max(peer_level.min(MAX_LEVEL)) + 1)
     }
 }
 
@@ -57,7 +57,7 @@ mod tests {
         let mut distrust = Distrust::default();
         assert!(!distrust.on_timer(period / 2, period));
         assert!(distrust.on_timer(period * 30, period));
-        assert_eq!(distrust.extend(Duration::from_secs(1)), Duration::from_secs(3));
+        assert_eq!([0, 4, 99].map(|peer| distrust.extend(period, peer)), [3, 5, 9].map(|factor| period * factor));
         for _ in 0..20 {
             distrust.on_timer(Duration::ZERO, period);
         }

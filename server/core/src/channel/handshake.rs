@@ -54,8 +54,9 @@ impl Channels {
                 // No refusal is sent: nothing is wrong with that node.
                 Some(remote) => {
                     self.drop_channel(id, out);
+                    let was_expected = self.dialer.is_withdrawn(&remote);
                     self.dialer.on_failed(now, &remote, Duration::ZERO);
-                    out.push(Effect::UnknownNode { peer: hello.identity.name, remote });
+                    out.extend((!was_expected).then_some(Effect::UnknownNode { peer: hello.identity.name, remote }));
                 }
                 None => self.complete_handshake(now, id, hello, out),
             },
@@ -73,7 +74,7 @@ impl Channels {
         self.gate.check(
             hello,
             self.table.connected_identity(name),
-            self.table.is_responsive(now, name, self.heartbeat * RESPONSIVE_HEARTBEATS),
+            self.table.is_responsive(now, name, self.longest_full_period() * RESPONSIVE_HEARTBEATS),
         )
     }
 

@@ -5,7 +5,7 @@
 //! shortened by the largest difference in rate between two clocks. So a lease never lasts longer than its sender
 //! intended.
 
-use alloc::collections::BTreeSet;
+use alloc::{collections::BTreeSet, vec::Vec};
 
 use super::{
     Channels,
@@ -27,37 +27,30 @@ impl Channels {
     /// missing or outdated.
     pub fn set_leases(&mut self, now: Instant, leases: Leases, out: Out<'_>) {
         self.leases = leases;
-        let Leases { lease, vote } = self.leases.clone();
+        let Leases { lease, vote } = &self.leases;
+        let (period, longest_period) = (self.full_period(), self.longest_full_period());
         let lacks_lease = |name: &NodeName, peer: &Peer| {
             let differs_from_sent = |lease: &Lease| {
-                peer.sent_lease.0 != lease.epoch
-                    || lease.is_forwarded && peer.sent_lease.1 + self.heartbeat <= lease.until
+                peer.sent_lease.0 != lease.epoch || lease.is_forwarded && peer.sent_lease.1 + period <= lease.until
             };
-            lease.as_ref().is_some_and(|lease| lease.recipients.contains(name) && differs_from_sent(lease))
+            lease.as_ref().is_some_and(|lease| differs_from_sent(lease) && lease.recipients.contains(name))
         };
         let lacks_vote = |name: &NodeName, peer: &Peer| {
             let version = |vote: &LeaseVote| (vote.epoch, vote.voter_sets.number);
-            vote.as_ref().is_some_and(|vote| vote.recipients.contains(name) && peer.sent_vote != version(vote))
+            vote.as_ref().is_some_and(|vote| peer.sent_vote != version(vote) && vote.recipients.contains(name))
         };
         let needs_update = |peer: &Peer| {
             let name = &peer.hello.identity.name;
-            let is_full_rate = peer.liveness.period() <= self.heartbeat && peer.up_since.is_some();
-            let is_outdated = lacks_lease(name, peer) || lacks_vote(name, peer);
-            is_full_rate && is_outdated && peer.liveness.received_within(now, self.heartbeat * MAX_SILENT_HEARTBEATS)
+            let is_full_rate = peer.liveness.period() <= longest_period && peer.up_since.is_some();
+            is_full_rate
+                && (lacks_lease(name, peer) || lacks_vote(name, peer))
+                && peer.liveness.received_within(now, longest_period * MAX_SILENT_HEARTBEATS)
         };
-        let is_up_to_date =
-            |id: &ChannelId| self.table.get(id).and_then(Channel::peer).is_some_and(|peer| !needs_update(peer));
         // If one channel of a peer has carried the update, the other channels wait for their regular heartbeat.
-        let is_waiting = |name: &&NodeName| {
-            let channels = self.table.ids_of(name);
-            !channels.is_empty() && !channels.iter().any(is_up_to_date)
-        };
-        let recipient_sets =
-            [lease.as_ref().map(|lease| &lease.recipients), vote.as_ref().map(|vote| &vote.recipients)];
-        let recipients: BTreeSet<&NodeName> =
-            recipient_sets.into_iter().flatten().flat_map(|names| names.iter()).collect();
-        let waiting = recipients.into_iter().filter(is_waiting);
-        let channels: alloc::vec::Vec<ChannelId> = waiting.flat_map(|name| self.table.ids_of(name)).collect();
+        let is_waiting = |name: &&NodeName| self.table.channels_to(name).all(|(.., peer)| needs_update(peer));
+        let outdated = self.table.peers().filter(|peer| needs_update(peer)).map(|peer| &peer.hello.identity.name);
+        let waiting: BTreeSet<&NodeName> = outdated.filter(is_waiting).collect();
+        let channels: Vec<ChannelId> = waiting.into_iter().flat_map(|name| self.table.ids_of(name)).collect();
         for id in channels {
             self.send_beat(now, &id, out);
         }
@@ -70,7 +63,7 @@ impl Channels {
         id: &ChannelId,
         out: Out<'_>,
     ) -> (Option<Validity>, Option<Vote>) {
-        let max_silence = self.heartbeat * MAX_SILENT_HEARTBEATS;
+        let max_silence = self.longest_full_period() * MAX_SILENT_HEARTBEATS;
         let Some(peer) = self.table.get_mut(id).and_then(Channel::peer_mut) else { return (None, None) };
         if peer.up_since.is_none() || !peer.liveness.received_within(now, max_silence) {
             return (None, None);

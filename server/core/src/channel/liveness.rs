@@ -28,8 +28,14 @@ pub struct Liveness {
     periods: (Duration, Duration),
     /// Whether the other end must notice soon if this end falls silent.
     is_watched: bool,
+    /// Whether the last heartbeat told the other end that this end watches it.
+    is_watching: bool,
     /// Whether the other end was asked for faster heartbeats and has not answered since.
     speedup_pending: bool,
+    /// The shortest period from which silence has counted since the last answer.
+    shortest_period: Duration,
+    /// How far the other end distrusts its timers.
+    peer_distrust: u32,
 }
 
 /// The content of a heartbeat, except its numbers.
@@ -37,8 +43,8 @@ pub struct Liveness {
 pub struct BeatOptions {
     /// Whether the link is needed.
     pub wanted: bool,
-    /// Whether this node distrusts its timers.
-    pub distrust: bool,
+    /// How far this node distrusts its timers.
+    pub distrust: u32,
     /// Whether this end must notice soon if the other falls silent.
     pub prompt: bool,
     /// The heartbeat period that this end wants.
@@ -67,7 +73,10 @@ impl Liveness {
             due: now,
             periods: (Duration::ZERO, Duration::ZERO),
             is_watched: true,
+            is_watching: false,
             speedup_pending: false,
+            shortest_period: Duration::MAX,
+            peer_distrust: 0,
         }
     }
 
@@ -75,7 +84,8 @@ impl Liveness {
     pub fn next_beat(&mut self, now: Instant, options: BeatOptions) -> Beat {
         self.sent += 1;
         self.sent_at[(self.sent % SEND_HISTORY) as usize] = now;
-        self.periods.0 = options.period;
+        self.set_periods(now, (options.period, self.periods.1));
+        self.is_watching = options.prompt;
         self.due = now + if options.full_rate { options.period } else { self.period() };
         let BeatOptions { wanted, distrust, prompt, period, full_rate: _, lease, vote } = options;
         let (seq, echo, held) = (self.sent, self.last_received, now.since(self.received_at));
@@ -109,6 +119,34 @@ impl Liveness {
         self.is_watched
     }
 
+    /// Whether the last heartbeat told the other end that this end watches it.
+    pub fn is_watching(&self) -> bool {
+        self.is_watching
+    }
+
+    /// How far the other end distrusts its timers.
+    pub fn peer_distrust(&self) -> u32 {
+        self.peer_distrust
+    }
+
+    /// Sets the periods of both ends. A shorter period has a shorter timeout, so silence counts from now. It does so once for
+    /// each period until the next answer.
+    fn set_periods(&mut self, now: Instant, periods: (Duration, Duration)) {
+        let previous = self.period();
+        self.periods = periods;
+        if self.period() < previous.min(self.shortest_period) {
+            self.shortest_period = self.period();
+            self.echoed_at = self.echoed_at.max(now);
+            self.due = self.due.min(now + self.period());
+        }
+    }
+
+    /// Doubts that the channel works until the next answer, and asks for one.
+    pub fn doubt(&mut self, now: Instant) {
+        self.speedup_pending = true;
+        self.due = now;
+    }
+
     /// Requests heartbeats with at most this period, also from the other end once it receives the request. If the
     /// period was longer, silence counts from now; a repeated request before an answer does not restart it. Returns
     /// whether an answer is still needed to confirm that the channel works at this rate.
@@ -139,7 +177,8 @@ impl Liveness {
             if beat.prompt && !self.is_watched {
                 self.speed_up(now, beat.period);
             }
-            self.periods.1 = beat.period;
+            self.set_periods(now, (self.periods.0, beat.period));
+            self.peer_distrust = beat.distrust;
             self.is_watched = beat.prompt;
         }
         if beat.echo <= self.last_echoed || beat.echo > self.sent {
@@ -152,6 +191,7 @@ impl Liveness {
         self.last_echoed = beat.echo;
         self.echoed_at = now;
         self.speedup_pending = false;
+        self.shortest_period = Duration::MAX;
         true
     }
 
@@ -198,7 +238,7 @@ mod tests {
     const MS: Duration = Duration::from_millis(1);
     const FAST: BeatOptions = BeatOptions {
         wanted: true,
-        distrust: false,
+        distrust: 0,
         prompt: true,
         period: Duration::from_millis(100),
         full_rate: true,
@@ -258,6 +298,16 @@ mod tests {
         assert!(!other.is_due(Instant::ZERO + MS * 8999) && other.is_due(Instant::ZERO + MS * 9000));
         other.next_beat(Instant::ZERO, FAST);
         assert!(other.is_due(Instant::ZERO + MS * 100), "unless it wants them soon");
+    }
+
+    #[test]
+    fn silence_counts_from_a_shorter_period_of_the_other_end() {
+        let (mut a, mut hub) = (Liveness::new(Instant::ZERO), Liveness::new(Instant::ZERO));
+        hub.on_beat(Instant::ZERO, &a.next_beat(Instant::ZERO, FAST));
+        assert!(a.on_beat(Instant::ZERO, &hub.next_beat(Instant::ZERO, BeatOptions { period: MS * 9000, ..FAST })));
+        let later = Instant::ZERO + MS * 8000;
+        assert!(!a.on_beat(later, &hub.next_beat(later, FAST)), "no new answer");
+        assert_eq!((a.period(), a.silence(later)), (MS * 100, Duration::ZERO));
     }
 
     #[test]

@@ -25,6 +25,7 @@ mod lease_exchange;
 mod leases;
 mod liveness;
 mod periodic;
+mod rates;
 mod relay;
 mod seats;
 mod status;
@@ -47,7 +48,9 @@ pub use table::ChannelId;
 
 use crate::{
     settings::Settings,
-    types::{Address, ClusterUid, ConnId, Duration, Identity, Incarnation, Instant, Loss, Network, NodeName},
+    types::{
+        Address, BeatRate, ClusterUid, ConnId, Duration, Identity, Incarnation, Instant, Loss, Network, NodeName, Pace,
+    },
     wire::{Beat, Frame, Goodbye, Hello, MAX_VERSION, MIN_VERSION, Refusal},
 };
 use damper::Damper;
@@ -77,9 +80,9 @@ pub struct Channels {
     dialer: Dialer,
     damper: Damper,
     distrust: Distrust,
-    /// The peers whose links are needed, each with whether its silence must be noticed soon.
-    wanted: BTreeMap<NodeName, bool>,
-    distrusting_peers: BTreeSet<NodeName>,
+    /// The peers whose links are needed, each with its rate of heartbeats.
+    wanted: BTreeMap<NodeName, BeatRate>,
+    pace: Pace,
     next_beat: Option<Instant>,
     leases: Leases,
     /// Whether a dial has ended without any answer, not even a refusal.
@@ -116,7 +119,7 @@ impl Channels {
             damper: Damper::new(settings.damping_min, settings.damping_max),
             distrust: Distrust::default(),
             wanted: BTreeMap::new(),
-            distrusting_peers: BTreeSet::new(),
+            pace: Pace::Small,
             next_beat: None,
             was_unanswered: false,
             leases: Leases::default(),
@@ -140,19 +143,21 @@ impl Channels {
         self.dial(now, out);
     }
 
-    /// Replaces the peers whose links this node needs. The flag says whether this node must notice silence of the peer
-    /// soon. Heartbeats carry this to the peers, at once if a link is newly needed, watched or no longer needed.
-    pub fn set_wanted(&mut self, now: Instant, wanted: BTreeMap<NodeName, bool>, out: Out<'_>) {
+    /// Replaces the peers whose links this node needs. Heartbeats carry this to the peers, at once if a link is newly
+    /// needed, no longer needed, or needs a higher rate.
+    pub fn set_wanted(&mut self, now: Instant, wanted: BTreeMap<NodeName, BeatRate>, out: Out<'_>) {
         let previous = core::mem::replace(&mut self.wanted, wanted);
         let has_changed = |name: &&NodeName| {
             let (previous, wanted) = (previous.get(*name), self.wanted.get(*name));
-            previous.is_some() != wanted.is_some() || (wanted == Some(&true) && previous != wanted)
+            previous.is_some() != wanted.is_some() || wanted > previous
         };
         let names: BTreeSet<&NodeName> = previous.keys().chain(self.wanted.keys()).filter(has_changed).collect();
         for id in names.into_iter().flat_map(|name| self.table.ids_of(name)).collect::<Vec<_>>() {
-            if let Some(peer) = self.table.get_mut(&id).and_then(Channel::peer_mut)
-                && self.wanted.get(&peer.hello.identity.name) == Some(&true)
-                && peer.liveness.speed_up(now, self.heartbeat)
+            let period = self.table.get(&id).and_then(Channel::peer).map(|peer| self.period_at(self.rate_of(peer)));
+            if let Some((peer, period)) = self.table.get_mut(&id).and_then(Channel::peer_mut).zip(period)
+                && self.wanted.get(&peer.hello.identity.name) > Some(&BeatRate::Slow)
+                && !peer.liveness.is_watching()
+                && peer.liveness.speed_up(now, period)
             {
                 set_fresh(&id, peer, false, out);
             }
@@ -203,6 +208,11 @@ impl Channels {
         self.was_unanswered || self.table.len() > 0
     }
 
+    /// Whether a peer has accepted a connection and has not answered within a heartbeat.
+    pub fn is_greeting(&self, now: Instant) -> bool {
+        self.table.has_greeting_since(now - self.heartbeat)
+    }
+
     /// Handles a frame that arrived on a connection.
     pub fn on_frame(&mut self, now: Instant, conn: ConnId, frame: Frame, out: Out<'_>) {
         let id = ChannelId::Direct(conn);
@@ -249,12 +259,7 @@ impl Channels {
             set_fresh(id, peer, true, out);
         }
         if core::mem::replace(&mut peer.wants_link, beat.wanted) != beat.wanted {
-            out.push(Effect::PeerWantsLink { peer: name.clone(), wanted: beat.wanted });
-        }
-        if beat.distrust {
-            self.distrusting_peers.insert(name);
-        } else {
-            self.distrusting_peers.remove(&name);
+            out.push(Effect::PeerWantsLink { peer: name, wanted: beat.wanted });
         }
         if is_first_echo {
             self.mark_up(now, id, out);
@@ -300,6 +305,8 @@ impl Channels {
             for disconnected in self.table.disconnected(&name) {
                 self.remove_channel(now, &disconnected, Loss::Closed, out);
             }
+        } else if self.pace != Pace::Small {
+            self.doubt_direct_channels(now, &name, out);
         }
     }
 
@@ -456,7 +463,7 @@ mod tests {
                 echo: 1,
                 held: Duration::ZERO,
                 wanted: true,
-                distrust: false,
+                distrust: 0,
                 prompt: true,
                 period: S / 10,
                 lease: None,

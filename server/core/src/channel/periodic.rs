@@ -7,22 +7,17 @@ use super::{
     Channels, Effect,
     damper::URGENT_HOLD,
     effect::Out,
-    liveness::{BeatOptions, Liveness},
+    liveness::BeatOptions,
     set_fresh,
     table::{Channel, ChannelId},
 };
 use crate::{
-    types::{Duration, Instant, Loss, NodeName},
+    types::{BeatRate, Duration, Instant, Loss, NodeName},
     wire::{Beat, Frame, Goodbye},
 };
 
 /// How long two channels to one peer on one network may coexist before one is closed.
 const DUPLICATE_GRACE: Duration = Duration::from_secs(1);
-/// Minimum factor by which heartbeats are slower on a link without a watcher. The factor grows with the number of
-/// channels, so all such links together cost no more than one watched link (V8).
-const MIN_SLOWDOWN: u32 = 50;
-/// Maximum factor by which slow heartbeats extend the silence timeout.
-const MAX_SLOWDOWN: f64 = 2_000.0;
 
 impl Channels {
     /// Does the periodic work. Called once per heartbeat.
@@ -106,35 +101,31 @@ impl Channels {
 
     /// Returns when the silence timeout of a greeted channel expires.
     fn silence_deadline(&self, id: &ChannelId) -> Option<Instant> {
-        let liveness = &self.table.get(id)?.peer()?.liveness;
-        Some(liveness.echoed_at() + self.silence_timeout(liveness) + Duration::from_nanos(1))
-    }
-
-    /// Returns the silence timeout of a channel. The timeout grows with the heartbeat period, and with this node's
-    /// distrust of its timers.
-    fn silence_timeout(&self, liveness: &Liveness) -> Duration {
-        let slowdown = liveness.period().as_secs_f64() / self.heartbeat.as_secs_f64();
-        self.distrust.extend(self.detect_timeout).mul_f64(slowdown.clamp(1.0, MAX_SLOWDOWN))
+        let peer = self.table.get(id)?.peer()?;
+        Some(peer.liveness.echoed_at() + self.silence_timeout(peer) + Duration::from_nanos(1))
     }
 
     pub(super) fn check_channel(&mut self, now: Instant, id: &ChannelId, out: Out<'_>) {
         let Some(channel) = self.table.get(id) else { return };
         let Some(peer) = channel.peer() else {
-            if now.since(channel.since) > self.distrust.extend(self.open_timeout) {
+            if now.since(channel.since) > self.distrust.extend(self.open_timeout, 0) {
                 self.fail(now, id, Loss::Unreachable, out);
             }
             return;
         };
         let silence = peer.liveness.silence(now);
-        if silence > self.silence_timeout(&peer.liveness) {
+        if silence > self.silence_timeout(peer) {
             self.send(id, Frame::Close(Goodbye::Silent), out);
             return self.fail(now, id, Loss::Silent(silence), out);
         }
+        let slowdown = self.full_period().div_duration_f64(self.heartbeat);
         let Some(peer) = self.table.get_mut(id).and_then(Channel::peer_mut).filter(|peer| !peer.disconnected) else {
             return;
         };
-        // A lease must outlast a round trip and the time until the next heartbeat, so warn once if it does not.
-        let rtt = peer.liveness.rtt().filter(|rtt| *rtt + self.heartbeat > self.lease);
+        // A lease must outlast a round trip and the time until the next heartbeat, so warn once if it does not. The network is
+        // not to blame while an end lacks processor time.
+        let is_punctual = self.distrust.level() == 0 && peer.liveness.peer_distrust() == 0;
+        let rtt = peer.liveness.rtt().filter(|rtt| is_punctual && rtt.div_f64(slowdown) + self.heartbeat > self.lease);
         if let Some(rtt) = rtt.filter(|_| !core::mem::replace(&mut peer.latency_reported, true)) {
             out.push(Effect::HighLatency { peer: peer.hello.identity.name.clone(), rtt, lease: rtt + self.heartbeat });
         }
@@ -154,18 +145,12 @@ impl Channels {
     }
 
     pub(super) fn send_beat(&mut self, now: Instant, id: &ChannelId, out: Out<'_>) {
-        if self.table.get(id).is_none_or(Channel::is_disconnected) {
-            return;
-        }
-        let distrust = self.distrust.level() > 0;
-        let slow_period = self.heartbeat * (self.table.len() as u32).max(MIN_SLOWDOWN);
-        let heartbeat = self.heartbeat;
+        let Some(peer) = self.table.get(id).and_then(Channel::peer).filter(|peer| !peer.disconnected) else { return };
+        let (rate, wanted) = (self.rate_of(peer), self.wanted.get(&peer.hello.identity.name));
+        let (wanted, prompt) = (wanted.is_some(), wanted > Some(&BeatRate::Slow));
+        let (distrust, period, full_rate) = (self.distrust.level(), self.period_at(rate), rate == BeatRate::Full);
         let (lease, vote) = self.leases_for(now, id, out);
         let Some(peer) = self.table.get_mut(id).and_then(Channel::peer_mut) else { return };
-        let name = &peer.hello.identity.name;
-        let (wanted, prompt) = (self.wanted.contains_key(name), self.wanted.get(name) == Some(&true));
-        let full_rate = prompt || peer.liveness.is_watched() || peer.up_since.is_none() || !peer.trusted;
-        let period = if full_rate { heartbeat } else { slow_period };
         let beat =
             peer.liveness.next_beat(now, BeatOptions { wanted, distrust, prompt, period, full_rate, lease, vote });
         self.send(id, Frame::Beat(Beat { applied: self.applied, ..beat }), out);

@@ -8,7 +8,7 @@ use alloc::boxed::Box;
 use super::{
     Channels,
     effect::Out,
-    report_invalid,
+    report_invalid, set_fresh,
     table::{Channel, ChannelId, Stage},
 };
 use crate::{
@@ -66,6 +66,17 @@ impl Channels {
         }
         if !self.table.get(&id).is_some_and(Channel::is_disconnected) {
             self.on_channel_frame(now, &id, frame, out);
+        }
+    }
+
+    /// Prefers a new relay to the direct channels until these answer again. The peer may have given them up long before their
+    /// slow heartbeats show it here.
+    pub(super) fn doubt_direct_channels(&mut self, now: Instant, name: &NodeName, out: Out<'_>) {
+        for id in self.table.ids_of(name).iter().filter(|id| id.relay().is_none()) {
+            if let Some(peer) = self.table.get_mut(id).and_then(Channel::peer_mut) {
+                peer.liveness.doubt(now);
+                set_fresh(id, peer, false, out);
+            }
         }
     }
 

@@ -16,7 +16,7 @@ impl Channels {
 
     /// Whether a peer says that it distrusts its timers.
     pub fn peer_distrusts(&self, peer: &NodeName) -> bool {
-        self.distrusting_peers.contains(peer)
+        self.table.channels_to(peer).any(|(.., greeted)| greeted.liveness.peer_distrust() > 0)
     }
 
     /// Returns the earliest time from which a channel to a peer is trusted; none if no direct channel is up.

@@ -219,6 +219,16 @@ impl ChannelTable {
         self.handshakes
     }
 
+    /// Whether a dialled channel has been open since this time, and is not up yet.
+    pub fn has_greeting_since(&self, since: Instant) -> bool {
+        let is_greeting = |channel: &Channel| match &channel.stage {
+            Stage::Dialling => false,
+            Stage::Greeting => true,
+            Stage::Greeted(peer) => peer.up_since.is_none(),
+        };
+        self.channels.values().any(|channel| channel.dialled && channel.since <= since && is_greeting(channel))
+    }
+
     /// The channels to a peer, direct ones first.
     pub fn ids_of(&self, name: &NodeName) -> Vec<ChannelId> {
         self.channels_to(name).map(|(id, ..)| id.clone()).collect()

@@ -4,7 +4,8 @@ use alloc::{collections::BTreeMap, string::String, sync::Arc, vec::Vec};
 
 use crate::{
     types::{
-        Address, ClusterUid, Duration, Features, Identity, Incarnation, Instant, Network, NodeName, ViewId, ViewRecord,
+        Address, BeatRate, ClusterUid, Duration, Features, Identity, Incarnation, Instant, Network, NodeName, ViewId,
+        ViewRecord,
     },
     wire::{Eviction, Payload},
 };
@@ -136,8 +137,8 @@ pub struct NeededLink {
     pub endpoints: Vec<(Network, Address)>,
     /// Neighbours that may relay to the peer.
     pub relays: Vec<NodeName>,
-    /// Whether silence of the peer must be noticed soon.
-    pub is_watched: bool,
+    /// The rate of heartbeats, which decides how soon silence of the peer is noticed.
+    pub rate: BeatRate,
 }
 
 pub(super) type Out<'a> = &'a mut Vec<Effect>;

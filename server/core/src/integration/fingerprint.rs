@@ -20,6 +20,7 @@ impl Hash for Integration {
             features_used,
             disk_faults,
             form_until,
+            has_slow_peer,
             peers,
             reports,
             reach_states,
@@ -28,6 +29,7 @@ impl Hash for Integration {
             unresponsive,
             trusted_at,
             urgent,
+            late_at,
             silences_until,
             discovered,
             watched,
@@ -40,9 +42,11 @@ impl Hash for Integration {
             history,
             foreign_views,
             foreign_version: _,
+            unforwarded_views,
             overlay: _,
             last_map_inputs,
             map,
+            large_size,
             ranking,
             stage,
             skipped,
@@ -50,7 +54,7 @@ impl Hash for Integration {
             last_write,
             durable_write,
             batch_armed,
-            last_flood: _,
+            pacing: _,
             beats_since_check: _,
             leaving,
             departed,
@@ -58,8 +62,9 @@ impl Hash for Integration {
         let is_map_current = last_map_inputs.as_ref() == Some(&self.map_inputs());
         (me, peers, reports, reach_states, unconnected, evictions, unresponsive, discovered, watched).hash(state);
         (cluster, founding, suffrage, features_used, disk_faults).hash(state);
-        (form_until, trusted_at, urgent, silences_until, batch_armed, leaving, departed).hash(state);
+        (late_at, form_until, trusted_at, urgent, silences_until, batch_armed, leaving, departed).hash(state);
         (current, in_view, stable, promised, last_write, durable_write, history, foreign_views).hash(state);
-        (is_map_current, map, ranking, stage, skipped, resume_deadline).hash(state);
+        (is_map_current, map, ranking, stage, skipped, resume_deadline, has_slow_peer, unforwarded_views, large_size)
+            .hash(state);
     }
 }

@@ -11,7 +11,10 @@ use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 use super::{
     Effect, Integration, Peer,
     effect::Out,
+    map::Topology,
+    pacing::News,
     reports::{self, InsertOutcome},
+    transition::chunk_views,
 };
 use crate::{
     types::{Identity, NodeName, Now, ViewId, ViewRecord},
@@ -20,6 +23,8 @@ use crate::{
 
 /// Maximum number of other nodes' views that are stored to interpret their reports (L1).
 const MAX_FOREIGN_VIEWS: usize = 256;
+/// Number of neighbours that send all updates to a node without a cluster, among many nodes.
+const FEEDERS: usize = 2;
 
 impl Integration {
     /// Builds a summary of this node's view and known reports.
@@ -44,9 +49,8 @@ impl Integration {
         let referenced: BTreeSet<&ViewId> = missing.iter().filter_map(|report| report.view.as_ref()).collect();
         let foreign = referenced.into_iter().filter_map(|id| self.foreign_views.get(id));
         let current = self.current.iter().filter(|current| view != Some(&current.id));
-        for view in foreign.chain(current) {
-            send(Payload::Views([view.clone()].into()));
-        }
+        let views = foreign.chain(current).cloned().collect();
+        chunk_views(views).into_iter().for_each(|views| send(Payload::Views(views)));
         if wants_reply {
             send(self.summary(false));
         }
@@ -61,8 +65,8 @@ impl Integration {
             if report.cluster.is_some() && report.cluster == self.cluster {
                 self.use_features(now, report.features_used, out);
             }
-            let origin = report.origin.clone();
-            match self.reports.insert(report, Some(from)) {
+            let origin = &report.origin;
+            match self.reports.insert(report.clone(), Some(from)) {
                 InsertOutcome::Outdated => {}
                 InsertOutcome::Full => out.push(Effect::LimitReached { name: "max_nodes", limit: self.reports.len() }),
                 InsertOutcome::New { previous } => {
@@ -70,80 +74,119 @@ impl Integration {
                     self.record_silences(now, previous.as_deref(), &name);
                     self.unconnected.remove(&name);
                     let is_linked = self.peers.get(&name).is_some_and(|peer| peer.up);
-                    if !is_linked && previous.is_none_or(|previous| previous.origin != origin) {
+                    if !is_linked && previous.as_ref().is_none_or(|previous| previous.origin != *origin) {
                         out.push(Effect::DialNow { peer: name.clone() });
                     }
                     out.push(Effect::Changed { name });
-                    self.arm_batch(now, out);
+                    if previous.is_some_and(|previous| News::between(&previous, &report) == News::Urgent) {
+                        self.arm_batch(now, out);
+                    } else {
+                        self.arm_routine_batch(now, out);
+                    }
                 }
             }
         }
     }
 
-    /// Handles views to which the reports of other nodes refer. Forwards them to nodes that may need them.
-    pub(super) fn on_views(&mut self, now: Now, from: &NodeName, views: Vec<Arc<ViewRecord>>, out: Out<'_>) {
+    /// Handles views to which the reports of other nodes refer, and keeps new ones to pass them on.
+    pub(super) fn on_views(&mut self, now: Now, from: &NodeName, mut views: Vec<Arc<ViewRecord>>, out: Out<'_>) {
+        let referenced: BTreeSet<&ViewId> = self.reports.iter().filter_map(|report| report.view.as_ref()).collect();
+        self.foreign_views.retain(|id, _| referenced.contains(id));
+        let is_current = |id: &ViewId| self.current.as_ref().is_some_and(|current| current.id == *id);
+        views.retain(|view| {
+            referenced.contains(&view.id) && !is_current(&view.id) && !self.foreign_views.contains_key(&view.id)
+        });
         for view in views {
-            let known = self.current.as_ref().is_some_and(|current| current.id == view.id)
-                || self.foreign_views.contains_key(&view.id);
-            let is_referenced = self.reports.iter().any(|report| report.view.as_ref() == Some(&view.id));
-            if known || !is_referenced {
-                continue;
-            }
             for member in &view.members {
                 self.reports.intern(&member.identity.name);
             }
-            self.foreign_views.insert(view.id.clone(), view.clone());
+            self.unforwarded_views.insert(view.id.clone(), from.clone());
+            self.foreign_views.insert(view.id.clone(), view);
             self.foreign_version += 1;
-            for (name, peer) in &self.peers {
-                if peer.up && peer.gets_all_updates && name != from {
-                    out.push(Effect::send(name, Payload::Views([view.clone()].into())));
-                }
-            }
-            self.arm_batch(now, out);
+            self.arm_routine_batch(now, out);
         }
-        self.foreign_views.retain(|id, _| self.reports.iter().any(|report| report.view.as_ref() == Some(id)));
         while self.foreign_views.len() > MAX_FOREIGN_VIEWS {
             self.foreign_views.pop_first();
         }
+        self.unforwarded_views.retain(|id, _| self.foreign_views.contains_key(id));
     }
 
-    /// Passes on new reports and views.
+    /// Passes on new reports, and then the views to which they refer.
     pub(super) fn flood(&mut self, now: Now, out: Out<'_>) {
-        let unforwarded = self.reports.take_unforwarded();
-        if unforwarded.is_empty() {
+        let (unforwarded, views) = (self.reports.take_unforwarded(), core::mem::take(&mut self.unforwarded_views));
+        if unforwarded.is_empty() && views.is_empty() {
             return;
         }
-        self.last_flood = (now.at, unforwarded.len() as u32);
+        self.pacing.last_flood = (now.at, unforwarded.len() as u32);
+        let is_large = self.is_large();
+        let is_for_all = self.reports_for_all_peers(unforwarded.iter().map(|(report, _)| report));
         for (name, peer) in self.peers.iter_mut().filter(|(_, peer)| peer.up) {
-            let is_for_peer = |(report, from): &(Arc<Report>, Vec<NodeName>)| {
-                let is_own = report.origin.name == self.me.name;
-                (peer.gets_all_updates || is_own) && !from.contains(name) && report.origin != peer.identity
+            let is_for_peer = |((report, from), is_for_all): &(&(Arc<Report>, Vec<NodeName>), &bool)| {
+                // The origin sends its reports to the nodes that it reaches.
+                let has_it =
+                    || is_large && report.origin.name != self.me.name && report.reached.binary_search(name).is_ok();
+                (peer.gets_all_updates || **is_for_all)
+                    && !from.contains(name)
+                    && report.origin != peer.identity
+                    && !has_it()
             };
-            let updates: Vec<_> =
-                unforwarded.iter().filter(|updates| is_for_peer(updates)).map(|(report, _)| report.clone()).collect();
+            let updates = unforwarded.iter().zip(&is_for_all).filter(is_for_peer);
+            let updates: Vec<_> = updates.map(|((report, _), _)| report.clone()).collect();
             for chunk in updates.chunks(reports::REPORTS_PER_MESSAGE) {
                 out.push(Effect::send(name, Payload::Reports(chunk.to_vec())));
             }
+            let foreign = views.iter().filter(|(_, from)| peer.gets_all_updates && *from != name);
+            let foreign = foreign.filter_map(|(id, _)| self.foreign_views.get(id));
+            let mut views: Vec<_> = foreign.cloned().collect();
             // A node outside the view needs the view to interpret the reports that refer to it.
             let needs_view = |view: &&Arc<ViewRecord>| !peer.has_view && !view.contains(&peer.identity);
             if let Some(view) = self.current.as_ref().filter(needs_view)
                 && updates.iter().any(|report| report.view.as_ref() == Some(&view.id))
             {
                 peer.has_view = true;
-                out.push(Effect::send(name, Payload::Views([view.clone()].into())));
+                views.push(view.clone());
             }
+            out.extend(chunk_views(views).into_iter().map(|views| Effect::send(name, Payload::Views(views))));
         }
     }
 
+    /// Returns for each report whether all peers get it. That holds for this node's own. A node without a cluster also speaks for
+    /// others like it that do not reach the best-ranked node.
+    fn reports_for_all_peers<'a>(&self, reports: impl Iterator<Item = &'a Arc<Report>>) -> Vec<bool> {
+        let best = (self.is_large() && !self.is_clustered()).then(|| self.best_connected(&self.topology(), 1));
+        let best = best.into_iter().flatten().next().map(|best| self.reports.roster().name(best));
+        let is_stray = |report: &Report, best: &NodeName| {
+            report.since.is_none() && report.origin.name != *best && report.reached.binary_search(best).is_err()
+        };
+        reports
+            .map(|report| report.origin.name == self.me.name || best.is_some_and(|best| is_stray(report, best)))
+            .collect()
+    }
+
+    /// Whether this node has a view with other members.
+    pub(super) fn is_clustered(&self) -> bool {
+        self.current.as_ref().is_some_and(|view| view.members.len() > 1)
+    }
+
     /// Whether a peer must receive all updates. Members that watch each other forward updates to all others, so other
-    /// links need not. A node outside the view must receive everything.
-    pub(super) fn needs_all_updates(&self, peer: &Identity) -> bool {
-        self.current.as_ref().is_none_or(|view| !view.contains(peer)) || self.watches(&peer.name)
+    /// links need not. A node outside the view must receive everything. Among many nodes, one without a cluster
+    /// gets that only from its best-ranked neighbours.
+    pub(super) fn needs_all_updates(&self, topology: &Topology<'_>, peer: &Identity) -> bool {
+        if self.current.as_ref().is_some_and(|view| view.contains(peer)) {
+            return self.watches(&peer.name);
+        }
+        let numbers = self.reports.roster().number(&self.me.name).zip(self.reports.roster().number(&peer.name));
+        let Some((me, peer)) = numbers.filter(|_| self.is_large()) else { return true };
+        if topology.rank(peer).since().is_some() {
+            return self.is_clustered();
+        }
+        self.reports.reached(peer).filter(|&other| topology.rank(other) < topology.rank(me)).nth(FEEDERS - 1).is_none()
     }
 
     /// Recomputes the neighbours that receive all updates. New neighbours exchange summaries.
     pub(super) fn update_flood_peers(&mut self, out: Out<'_>) {
-        let needs_all = |peer: &Peer| self.needs_all_updates(&peer.identity);
+        let topology = self.topology();
+        let needs_all = |peer: &Peer| self.needs_all_updates(&topology, &peer.identity);
         let changed = |(_, peer): &(&NodeName, &Peer)| peer.up && needs_all(peer) != peer.gets_all_updates;
         let changed: Vec<NodeName> = self.peers.iter().filter(changed).map(|(name, _)| name.clone()).collect();
         for name in changed {
@@ -180,7 +223,7 @@ mod tests {
         for other in (1..=links).map(identity) {
             node.peers.insert(
                 other.name.clone(),
-                Peer { gets_all_updates: node.needs_all_updates(&other), ..Peer::new(other, true) },
+                Peer { gets_all_updates: node.needs_all_updates(&node.topology(), &other), ..Peer::new(other, true) },
             );
         }
         node

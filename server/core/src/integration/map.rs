@@ -28,7 +28,7 @@ use core::cmp::Reverse;
 
 use super::{
     Evictions,
-    overlay::Overlay,
+    overlay::{MAX_WATCHERS, Overlay},
     rank::Rank,
     reports::Reports,
     roster::{AdjacencyLists, NodeSet, Roster},
@@ -129,6 +129,8 @@ pub struct Topology<'a> {
     evicted: NodeSet,
     /// The incarnation since which each node, with its reported boot, is in this node's cluster; `None` if it is not.
     since: Vec<Option<Incarnation>>,
+    /// Whether the rules of a large cluster apply.
+    is_large: bool,
 }
 
 impl<'a> Topology<'a> {
@@ -140,6 +142,7 @@ impl<'a> Topology<'a> {
         views: &'a BTreeMap<ViewId, Arc<ViewRecord>>,
         evictions: &Evictions,
         overlay: &'a Overlay,
+        is_large: bool,
     ) -> Self {
         let roster = reports.roster();
         let mut evicted = vec![false; roster.len()];
@@ -160,8 +163,8 @@ impl<'a> Topology<'a> {
             let report = reports.get(&view.id.controller);
             report.is_some_and(|report| report.view.as_ref() == Some(&view.id))
         };
-        let stable_views = views.values().filter(is_reported).collect();
-        Self { me, reports, current, views, stable_views, overlay, evicted, since }
+        let stable_views = views.values().filter(|view| view.members.len() > 1).filter(is_reported).collect();
+        Self { me, reports, current, views, stable_views, overlay, evicted, since, is_large }
     }
 
     fn roster(&self) -> &'a Roster {
@@ -239,10 +242,28 @@ impl<'a> Topology<'a> {
         match self.reports.at(number) {
             Some(report) => {
                 let since = self.since[number].or(report.since);
-                Rank::new(since, report.view.is_some(), report.suffrage, ordinal)
+                // Among many nodes, chance decides which ones were alone for long enough to have a view.
+                Rank::new(since, report.view.is_some() && !self.is_large, report.suffrage, ordinal)
             }
             None => Rank::unknown(ordinal),
         }
+    }
+
+    /// Returns the crowd: the nodes without a cluster that may join `hub`, if they are many. The hub alone admits these. Watchers
+    /// from its present view would open links that the next view does not need (V9).
+    pub fn crowd(&self, hub: usize, is_connected: impl Fn(usize) -> bool) -> NodeSet {
+        let mut crowd = vec![false; self.roster().len()];
+        let is_joining = |&number: &usize| {
+            number != hub
+                && self.rank(number).since().is_none()
+                && self.reports.is_pending(hub, number)
+                && is_connected(number)
+        };
+        let joining: Vec<usize> = self.reports.numbers().filter(|_| self.is_large).filter(is_joining).collect();
+        if joining.len() > MAX_WATCHERS {
+            joining.into_iter().for_each(|number| crowd[number] = true);
+        }
+        crowd
     }
 
     /// The map of this node, and its members' names in order of their rank.
@@ -309,9 +330,13 @@ impl<'a> Topology<'a> {
             None => in_base[best] = true,
         }
         let blocks = self.block_decisions(&in_base, overlay, remaining);
+        let crowd = self.crowd(best, |number| remaining[number]);
         let belongs = |number: usize| {
             if in_base[number] {
                 return self.keeps_member(number, overlay, remaining);
+            }
+            if crowd[number] {
+                return self.reach_each_other(best, number);
             }
             blocks
                 .get(&number)

@@ -16,10 +16,12 @@ mod flood;
 mod leave;
 mod map;
 mod overlay;
+mod pacing;
 mod rank;
 mod reports;
 mod roster;
 mod saved;
+mod timing;
 mod transition;
 mod watching;
 
@@ -45,22 +47,11 @@ use crate::{
 use effect::Out;
 use map::{Map, Topology};
 use overlay::Overlay;
+use pacing::Pacing;
 use reports::Reports;
 use transition::Stage;
 use watching::ReachState;
 
-/// Time for which updates are collected before they are forwarded and evaluated.
-const BATCH_DELAY: Duration = Duration::from_millis(10);
-/// Batch time of a node without a view. No node waits for its updates, and there are many updates while many nodes
-/// start at once.
-const FORMING_BATCH_DELAY: Duration = Duration::from_millis(100);
-/// Extension of that batch time for each report that was just forwarded. When many nodes have updates, most are
-/// outdated by the next batch, and arrive from several sides.
-const DELAY_PER_REPORT: Duration = Duration::from_millis(4);
-/// Maximum extension of the batch time.
-const MAX_EXTRA_DELAY: Duration = Duration::from_millis(200);
-/// Maximum age of the last forwarding for it to extend the batch time.
-const RECENT_FLOOD_AGE: Duration = Duration::from_secs(1);
 /// Time for which an unreachable node is remembered.
 const FORGET_TIMEOUT: Duration = Duration::from_secs(60);
 /// Minimum exclusion time of a node that did not answer a transition, or could not make its promise durable.
@@ -114,6 +105,8 @@ pub struct Integration {
     disk_faults: BTreeSet<DiskFault>,
     /// End of the time in which a node without a view searches for others.
     form_until: Instant,
+    /// Whether a peer has ever accepted a connection without answering at once.
+    has_slow_peer: bool,
 
     peers: BTreeMap<NodeName, Peer>,
     reports: Reports,
@@ -127,6 +120,8 @@ pub struct Integration {
     trusted_at: BTreeMap<NodeName, Instant>,
     /// Whether peers are needed urgently. If so, members that did not answer are excluded only briefly.
     urgent: bool,
+    /// Time at which a timer of this node last ran late.
+    late_at: Option<Instant>,
     /// End of the time in which further nodes of a simultaneous outage may be reported as silent.
     silences_until: Instant,
     discovered: BTreeSet<NodeName>,
@@ -144,11 +139,15 @@ pub struct Integration {
     history: History,
     foreign_views: BTreeMap<ViewId, Arc<ViewRecord>>,
     foreign_version: u64,
+    /// The foreign views to forward, each with the neighbour that sent it.
+    unforwarded_views: BTreeMap<ViewId, NodeName>,
     overlay: Overlay,
 
     /// The inputs of the last map.
     last_map_inputs: Option<MapInputs>,
     map: Map,
+    /// The number of connected nodes if the cluster is large; otherwise 0.
+    large_size: u32,
     /// The members of the map, best-ranked first.
     ranking: Vec<NodeName>,
     stage: Stage,
@@ -159,8 +158,7 @@ pub struct Integration {
     last_write: u64,
     durable_write: u64,
     batch_armed: bool,
-    /// Time of the last forwarding of reports, and their number.
-    last_flood: (Instant, u32),
+    pacing: Pacing,
     beats_since_check: u32,
     leaving: bool,
     departed: bool,
@@ -184,6 +182,7 @@ impl Integration {
             features_used,
             disk_faults: BTreeSet::new(),
             form_until: Instant::ZERO,
+            has_slow_peer: false,
             peers: BTreeMap::new(),
             reports: Reports::new(settings.max_nodes),
             reach_states: BTreeMap::new(),
@@ -192,6 +191,7 @@ impl Integration {
             unresponsive: BTreeMap::new(),
             trusted_at: BTreeMap::new(),
             urgent: false,
+            late_at: None,
             silences_until: Instant::ZERO,
             discovered: BTreeSet::new(),
             watched: BTreeSet::new(),
@@ -204,9 +204,11 @@ impl Integration {
             history: History::new(settings.history),
             foreign_views: BTreeMap::new(),
             foreign_version: 0,
+            unforwarded_views: BTreeMap::new(),
             overlay: Overlay::default(),
             last_map_inputs: None,
             map: Map::default(),
+            large_size: 0,
             ranking: Vec::new(),
             stage: Stage::Idle,
             skipped: BTreeSet::new(),
@@ -214,7 +216,7 @@ impl Integration {
             last_write: 0,
             durable_write: 0,
             batch_armed: false,
-            last_flood: (Instant::ZERO, 0),
+            pacing: Pacing::default(),
             beats_since_check: 0,
             leaving: false,
             departed: false,
@@ -232,7 +234,7 @@ impl Integration {
     pub fn on_link_up(&mut self, now: Now, hello: &Hello, out: Out<'_>) {
         let identity = hello.identity.clone();
         let name = identity.name.clone();
-        let gets_all_updates = self.needs_all_updates(&identity);
+        let gets_all_updates = self.needs_all_updates(&self.topology(), &identity);
         // A site's node that has moved to another machine counted as reached throughout, so it stays trusted.
         let trusted =
             self.peers.get(&name).is_some_and(|previous| previous.trusted && previous.identity == hello.identity);
@@ -248,7 +250,7 @@ impl Integration {
             out.push(Effect::send(&name, Payload::Evictions(self.evictions.all())));
         }
         self.resend_transition(&name, out);
-        self.arm_batch(now, out);
+        self.arm_routine_batch(now, out);
     }
 
     /// Handles the loss of a link.
@@ -277,10 +279,11 @@ impl Integration {
         }
         if trusted {
             self.reach_states.remove(peer);
+            self.arm_routine_batch(now, out);
         } else {
             self.reach_states.insert(peer.clone(), ReachState::Unreached);
+            self.arm_batch(now, out);
         }
-        self.arm_batch(now, out);
     }
 
     /// Records whether a peer answers heartbeats in time.
@@ -288,7 +291,7 @@ impl Integration {
         if let Some(state) = self.peers.get_mut(&peer) {
             state.stale = !fresh;
             if fresh && state.trusted {
-                self.arm_batch(now, out);
+                self.arm_routine_batch(now, out);
             }
         }
     }
@@ -307,6 +310,11 @@ impl Integration {
     /// Sets whether peers are needed urgently, because the cluster does not work without the missing peers.
     pub fn set_urgent(&mut self, urgent: bool) {
         self.urgent = urgent;
+    }
+
+    /// Records that a peer has accepted a connection and has not answered yet. It may be busy with many other nodes.
+    pub fn on_slow_greeting(&mut self) {
+        self.has_slow_peer = true;
     }
 
     /// Sets the peers from discovery that are not in the view and need a link.
@@ -367,6 +375,7 @@ impl Integration {
             Payload::Views(views) => self.on_views(now, &from.name, views, out),
             Payload::Evictions(entries) => self.on_evictions(now, entries, out),
             Payload::Prepare(proposal) => self.on_prepare(now, from, proposal, out),
+            Payload::PrepareDiff(diff) => self.on_prepare_diff(now, from, &diff, out),
             Payload::Promise { id, head } => self.on_promise(now, &from.name, &id, head, out),
             Payload::Reject { id, reason, promised } => self.on_reject(now, &from.name, &id, reason, promised, out),
             Payload::FetchHistory { id, known } => self.on_fetch(&from.name, id, &known, out),
@@ -399,32 +408,13 @@ impl Integration {
                 && !was_reported_lost(&unreached.name)
         };
         if report.unreached.iter().any(fell_silent) {
-            self.silences_until = now.at + self.settings.heartbeat + self.settings.settle_time;
-        }
-    }
-
-    fn arm_batch(&mut self, now: Now, out: Out<'_>) {
-        if !self.batch_armed {
-            self.batch_armed = true;
-            let delay =
-                if self.current.is_none() { FORMING_BATCH_DELAY + self.extra_batch_delay(now) } else { BATCH_DELAY };
-            out.push(Effect::ArmBatch { at: now.at + delay });
-        }
-    }
-
-    /// Returns the extension of a forming node's batch time, for when many other nodes have updates too.
-    fn extra_batch_delay(&self, now: Now) -> Duration {
-        let (last, reports) = self.last_flood;
-        if now.at.since(last) < RECENT_FLOOD_AGE {
-            (DELAY_PER_REPORT * reports).min(MAX_EXTRA_DELAY)
-        } else {
-            Duration::ZERO
+            self.silences_until = now.at + self.silence_spread();
         }
     }
 
     /// Forwards the collected updates, and recomputes the map.
     pub fn on_batch(&mut self, now: Now, out: Out<'_>) {
-        self.batch_armed = false;
+        self.begin_batch(now);
         if self.departed {
             return;
         }
@@ -432,6 +422,7 @@ impl Integration {
         self.refresh_report(now);
         self.flood(now, out);
         self.update_map(now, out);
+        self.update_hub(now);
         self.update_needed_links(now, out);
         self.update_flood_peers(out);
         if self.leaving {
@@ -440,14 +431,19 @@ impl Integration {
     }
 
     /// Extends this node's timeouts by the span that its own timers ran late.
-    pub fn on_late(&mut self, late: Duration) {
+    pub fn on_late(&mut self, now: Now, late: Duration) {
+        self.late_at = Some(now.at);
         for state in self.reach_states.values_mut() {
             state.extend(late);
+        }
+        if self.current.is_none() {
+            self.form_until = self.form_until + late;
         }
     }
 
     /// Called once per heartbeat. Checks from time to time for changes that result from time alone.
     pub fn on_timer(&mut self, now: Now, out: Out<'_>) {
+        self.arm_due_batch(now, out);
         self.beats_since_check += 1;
         if self.beats_since_check < CHECK_INTERVAL_BEATS && !self.urgent {
             return;
@@ -469,7 +465,7 @@ impl Integration {
 
     fn topology(&self) -> Topology<'_> {
         let (reports, current) = (&self.reports, self.current.as_ref());
-        Topology::new(&self.me, reports, current, &self.foreign_views, &self.evictions, &self.overlay)
+        Topology::new(&self.me, reports, current, &self.foreign_views, &self.evictions, &self.overlay, self.is_large())
     }
 
     /// The present inputs of a map.
@@ -488,9 +484,9 @@ impl Integration {
             return;
         }
         self.last_map_inputs = Some(inputs);
-        let topology = self.topology();
-        let connected = topology.connected();
-        let (map, ranking) = topology.propose(&connected);
+        let connected = self.topology().connected();
+        self.update_size(&connected);
+        let (map, ranking) = self.topology().propose(&connected);
         self.unconnected.retain(|name, _| !self.reports.roster().number(name).is_some_and(|number| connected[number]));
         for number in self.reports.numbers().filter(|&number| !connected[number]) {
             self.unconnected.entry(self.reports.roster().name(number).clone()).or_insert(now.at);

@@ -44,6 +44,7 @@ pub struct Reports {
 #[derive(Clone, Debug, Default)]
 struct ReportEntry {
     report: Option<Arc<Report>>,
+    /// In ascending order.
     reached: Vec<u32>,
     unreached: Vec<u32>,
     /// Unreached nodes that answer, and will be trusted soon when flap damping ends.
@@ -101,7 +102,8 @@ impl Reports {
 
     fn set(&mut self, report: Arc<Report>) {
         let number = self.intern(&report.origin.name);
-        let reached = report.reached.iter().filter_map(|name| self.intern_mentioned(name)).collect();
+        let mut reached: Vec<u32> = report.reached.iter().filter_map(|name| self.intern_mentioned(name)).collect();
+        reached.sort_unstable();
         let mut unreached = |is_selected: fn(&Unreached) -> bool| -> Vec<u32> {
             let selected = report.unreached.iter().filter(|unreached| is_selected(unreached));
             selected.filter_map(|unreached| self.intern_mentioned(&unreached.name)).collect()
@@ -176,7 +178,7 @@ impl Reports {
 
     /// Whether a node says that it reaches another.
     pub fn reaches(&self, from: usize, to: usize) -> bool {
-        self.newest[from].reached.contains(&(to as u32))
+        self.newest[from].reached.binary_search(&(to as u32)).is_ok()
     }
 
     /// Whether one of two nodes says that it does not reach the other.

@@ -8,10 +8,11 @@ use alloc::{
 };
 
 use super::{
-    Effect, Integration, NeededLink, Peer, Stage, effect::Out, map::Topology, overlay::MAX_WATCHERS, rank::Rank,
+    Effect, Integration, NeededLink, Peer, Stage, effect::Out, map::Topology, overlay::MAX_WATCHERS, pacing::News,
+    rank::Rank,
 };
 use crate::{
-    types::{Duration, Features, Instant, NodeName, Now, Suffrage},
+    types::{BeatRate, Duration, Features, Instant, NodeName, Now, Suffrage},
     wire::{Report, Unreached},
 };
 
@@ -55,24 +56,37 @@ impl Integration {
     /// of them, or many small clusters that meet would all watch each other.
     fn nodes_to_watch(&self, topology: &Topology<'_>) -> BTreeSet<NodeName> {
         let roster = self.reports.roster();
-        let (Some(_), Some(me)) = (&self.current, roster.number(&self.me.name)) else { return BTreeSet::new() };
+        let Some(me) = roster.number(&self.me.name).filter(|_| !self.is_forming()) else { return BTreeSet::new() };
         let name = |number: usize| roster.name(number).clone();
         let mut to_watch: BTreeSet<NodeName> = self.overlay.watchers(me).map(name).collect();
-        let is_in_base_view = self.best_connected(topology, 1).first().is_none_or(|&best| self.overlay.has(best));
+        let hub = self.best_connected(topology, 1).first().copied().unwrap_or(me);
+        let is_in_base_view = hub == me || self.overlay.has(hub);
+        let crowd = topology.crowd(hub, |number| !self.unconnected.contains_key(roster.name(number)));
         let would_watch = |number: &usize| {
             let left = self.reports.at(*number).is_some_and(|report| report.leaving);
             let outsider = !self.overlay.has(*number) && !topology.is_evicted(*number) && !left;
-            outsider && self.overlay.future_watchers(roster, *number).contains(&me)
+            outsider
+                && if crowd[*number] { hub == me } else { self.overlay.future_watchers(roster, *number).contains(&me) }
         };
         let mut outsiders: Vec<usize> = self.reports.numbers().filter(would_watch).collect();
         let reachable = outsiders.iter().filter(|&&number| !self.is_unreachable(number)).count();
-        let limit = if is_in_base_view { reachable.max(MAX_UNREACHABLE_OUTSIDERS) } else { MAX_WATCHERS };
+        let limit = match (is_in_base_view, self.is_large()) {
+            (true, _) => reachable.max(MAX_UNREACHABLE_OUTSIDERS),
+            (false, true) => STANDBY_LINKS,
+            (false, false) => MAX_WATCHERS,
+        };
         if outsiders.len() > limit {
             outsiders.sort_by_cached_key(|&number| (self.is_unreachable(number), topology.rank(number)));
             outsiders.truncate(limit);
         }
         to_watch.extend(outsiders.into_iter().map(name));
         to_watch
+    }
+
+    /// Whether this node watches nobody, and reports all its links. That holds without a view, and among many nodes also for a
+    /// node that is alone in its view.
+    fn is_forming(&self) -> bool {
+        self.current.is_none() || self.is_large() && !self.is_clustered()
     }
 
     /// Returns the other nodes that report reaching this node.
@@ -122,30 +136,31 @@ impl Integration {
         let report = self.own_report(now);
         let known = self.reports.get(&self.me.name);
         let number = known.map_or(self.last_report, |known| known.number);
-        let is_unchanged = known.is_some_and(|known| self.is_equivalent(known, &report));
-        if !is_unchanged {
+        let news = known.map_or(News::Urgent, |known| self.news(known, &report));
+        let due = self.routine_report_time(now);
+        if news == News::Routine && due > now.at {
+            self.request_batch(due);
+        } else if news != News::None {
             let (me, previous) = (self.me.name.clone(), known.cloned());
+            self.pacing.reported_at = now.at;
             self.reports.insert(Arc::new(Report { number: number + 1, ..report }), None);
             self.record_silences(now, previous.as_deref(), &me);
         }
     }
 
-    /// Whether two reports of this node are equal, as far as others need to know. A new view alone needs no report
+    /// Compares two reports of this node, as far as others need to know. A new view alone needs no report
     /// during a successful transition, since the controller reports the view when it is stable. After an abandoned
     /// transition, each node that has installed the view reports it, because its rank depends on that.
-    fn is_equivalent(&self, known: &Report, report: &Report) -> bool {
+    fn news(&self, known: &Report, report: &Report) -> News {
         let leads = self.current.as_ref().is_some_and(|view| view.id.controller == self.me.name);
         let must_report_view = if self.stable { leads } else { !self.stage.is_under_way() };
-        let same_view = known.view == report.view || !must_report_view;
-        let same_kind = known.view.is_some() == report.view.is_some();
-        let normalized = |report: &Report| Report { number: 0, view: None, since: None, ..report.clone() };
-        same_view && same_kind && normalized(known) == normalized(report)
+        if must_report_view && known.view != report.view { News::Urgent } else { News::between(known, report) }
     }
 
     fn own_report(&self, now: Now) -> Report {
         let topology = self.topology();
         let to_watch = self.nodes_to_watch(&topology);
-        let forming = self.current.is_none();
+        let forming = self.is_forming();
         // While some watched nodes have had no time to be reached, the links to the best-ranked nodes of the map keep
         // this node connected.
         let standby =
@@ -226,6 +241,11 @@ impl Integration {
             .any(|name| !self.is_trusted(name) && self.reach_states.get(name) != Some(&ReachState::Unreached))
     }
 
+    /// Whether some members to be watched are unreached, but have had no time to be reached yet.
+    pub(super) fn awaits_member(&self) -> bool {
+        self.reach_states.iter().any(|(name, state)| *state != ReachState::Unreached && self.watches(name))
+    }
+
     /// The best-ranked nodes, of the map and of all that can be reached.
     fn best_ranked(&self, topology: &Topology<'_>, limit: usize) -> BTreeSet<NodeName> {
         let known = self.best_connected(topology, limit).into_iter().map(|number| self.reports.roster().name(number));
@@ -240,10 +260,13 @@ impl Integration {
         expected.extend(self.nodes_reaching_me());
         expected.remove(&self.me.name);
         self.reach_states.retain(|name, _| expected.contains(name));
-        let timeout = self.reach_timeout();
+        let (timeout, holds_new_links) = (self.reach_timeout(), self.new_link_time(now) > now.at);
         for name in expected {
             if self.is_trusted(&name) {
                 continue;
+            }
+            if holds_new_links && !self.peers.contains_key(&name) && !self.watched.contains(&name) {
+                self.reach_states.remove(&name);
             }
             let has_long_hold = self.trust_time(&name).is_some_and(|at| at > now.at + timeout);
             let state = self.reach_states.entry(name).or_insert(ReachState::Waiting(now.at));
@@ -258,11 +281,6 @@ impl Integration {
         self.reach_states.values().any(|state| state.is_overdue(now, self.reach_timeout()))
     }
 
-    /// Returns the timeout for reaching a peer for the first time.
-    fn reach_timeout(&self) -> Duration {
-        self.settings.detect_timeout * 2
-    }
-
     /// Determines the needed links: to watched nodes, to the best-ranked nodes, to outsiders from discovery, and to all
     /// nodes of the map while this node may lead.
     pub(super) fn update_needed_links(&mut self, now: Now, out: Out<'_>) {
@@ -272,31 +290,49 @@ impl Integration {
         to_watch.extend(self.nodes_reaching_me().into_iter().filter(|name| self.may_watch_me(name)));
         let mut names = to_watch.clone();
         // Links to possible later controllers can wait until the transition is over.
-        names.extend(self.best_ranked(&topology, if self.current.is_none() { 1 } else { STANDBY_LINKS }));
+        names.extend(self.best_ranked(&topology, if self.is_forming() { 1 } else { STANDBY_LINKS }));
+        let (wanted, new_link_time) = (names.len(), self.new_link_time(now));
+        let is_known =
+            |name: &NodeName| *name == self.me.name || self.peers.contains_key(name) || self.watched.contains(name);
+        names.retain(|name| new_link_time <= now.at || is_known(name) || self.controller() == Some(name));
+        if names.len() < wanted {
+            self.request_batch(new_link_time);
+        }
         names.extend(self.discovered.iter().cloned());
         if self.may_lead() {
             names.extend(self.map.names().cloned());
         }
         names.remove(&self.me.name);
         names.retain(|name| !self.evictions.has(name));
-        let is_in_transition = !matches!(self.stage, Stage::Idle);
+        // A transition needs links that work. In a large cluster, each member checks only its own link to the controller.
+        let is_in_transition = |name: &NodeName| {
+            if self.is_large() { self.controller() == Some(name) } else { !matches!(self.stage, Stage::Idle) }
+        };
         // The loss of a node that this node reports as reached must be noticed soon.
         let own_report = self.reports.get(&self.me.name);
         let reported_reached =
             |name: &NodeName| own_report.is_some_and(|report| report.reached.binary_search(name).is_ok());
         let needed_link = |name: NodeName| {
             let report = self.reports.get(&name)?;
-            let is_watched = is_in_transition || to_watch.contains(&name) || reported_reached(&name);
+            let is_watched = is_in_transition(&name) || to_watch.contains(&name) || reported_reached(&name);
+            let rate = match is_watched {
+                true if !self.is_large() || self.watches(&name) => BeatRate::Full,
+                true => BeatRate::Shared,
+                false => BeatRate::Slow,
+            };
             let (identity, endpoints) = (report.origin.clone(), report.endpoints.clone());
-            let needed_link = NeededLink { identity, endpoints, relays: self.relays(&name), is_watched };
+            let needed_link = NeededLink { identity, endpoints, relays: self.relays(&name), rate };
             Some((name, needed_link))
         };
         let links: BTreeMap<NodeName, NeededLink> = names.into_iter().filter_map(needed_link).collect();
-        let watched =
-            links.iter().filter(|(_, needed_link)| needed_link.is_watched).map(|(name, _)| name.clone()).collect();
+        let watched = links
+            .iter()
+            .filter(|(_, needed_link)| needed_link.rate > BeatRate::Slow)
+            .map(|(name, _)| name.clone())
+            .collect();
         let previous = core::mem::replace(&mut self.watched, watched);
         if self.watched.difference(&previous).any(|name| self.is_trusted(name)) {
-            self.arm_batch(now, out);
+            self.arm_routine_batch(now, out);
         }
         out.push(Effect::NeededLinks { links });
     }

@@ -162,13 +162,14 @@ impl Links {
     }
 
     /// Does the periodic work: acknowledgements, retransmissions, relays and unneeded links. Called once per heartbeat.
-    pub fn on_timer(&mut self, now: Instant, out: Out<'_>) {
+    /// The waits before a retransmission and before a relay are multiplied by `patience`, since both add to an overload.
+    pub fn on_timer(&mut self, now: Instant, patience: u32, out: Out<'_>) {
         for (name, relays) in &self.wanted {
             let Some(link) = self.links.get_mut(name) else { continue };
-            link.try_relay(now, RELAY_DELAY, relays, out);
+            link.try_relay(now, RELAY_DELAY * patience, relays, out);
         }
         for (name, link) in &mut self.links {
-            link.on_timer(now, out);
+            link.on_timer(now, patience, out);
             let idle = !self.wanted.contains_key(name) && !link.peer_wants && now.since(link.idle_since) > IDLE_TIMEOUT;
             if idle || link.has_idle_relay(now, RELAY_DELAY) {
                 link.close_channels(!idle, out);

@@ -15,6 +15,9 @@ use crate::{
     wire::{Frame, Goodbye, Hello, Payload},
 };
 
+/// A reset is repeated after this fraction of the time for which it has had no answer.
+const RESET_BACKOFF_DIVISOR: u32 = 4;
+
 /// The link to one peer.
 #[derive(Clone, Debug)]
 pub struct Link {
@@ -23,6 +26,8 @@ pub struct Link {
     since: Instant,
     channels: BTreeMap<ChannelId, LinkChannel>,
     active: Option<ChannelId>,
+    /// When the reset was last repeated.
+    reset_repeated_at: Instant,
     own_session: u64,
     peer_session: u64,
     outbox: Outbox,
@@ -63,6 +68,7 @@ impl Link {
             since: now,
             channels: BTreeMap::new(),
             active: None,
+            reset_repeated_at: now,
             own_session: 0,
             peer_session: 0,
             outbox: Outbox::default(),
@@ -259,7 +265,7 @@ impl Link {
         self.active = best;
         out.push(Effect::Changed { peer: self.peer().name.clone() });
         if self.state == LinkState::Up {
-            self.resend(now, true, out);
+            self.resend(now, true, 1, out);
         }
     }
 
@@ -369,18 +375,23 @@ impl Link {
         Frame::LinkData { own: self.own_session, peer: self.peer_session, seq, ack: self.inbox.delivered(), payload }
     }
 
-    fn resend(&mut self, now: Instant, all: bool, out: Out<'_>) {
-        for (seq, payload) in self.outbox.overdue(now, all) {
+    fn resend(&mut self, now: Instant, all: bool, patience: u32, out: Out<'_>) {
+        for (seq, payload) in self.outbox.overdue(now, all, patience) {
             self.transmit(self.data_frame(seq, payload), out);
         }
     }
 
-    pub(super) fn on_timer(&mut self, now: Instant, out: Out<'_>) {
+    pub(super) fn on_timer(&mut self, now: Instant, patience: u32, out: Out<'_>) {
         match self.state {
             LinkState::Down => {}
-            LinkState::Reset => self.send_reset(out),
+            // The pauses grow with the wait, since the peer may be busy.
+            LinkState::Reset if now.since(self.reset_repeated_at) * RESET_BACKOFF_DIVISOR < now.since(self.since) => {}
+            LinkState::Reset => {
+                self.reset_repeated_at = now;
+                self.send_reset(out);
+            }
             LinkState::Up => {
-                self.resend(now, false, out);
+                self.resend(now, false, patience, out);
                 if core::mem::take(&mut self.inbox.ack_due) {
                     self.send_ack(out);
                 }

@@ -77,10 +77,13 @@ impl Outbox {
 
     /// Returns the messages to retransmit because their acknowledgement is overdue, or all with `all`. Each
     /// unanswered retransmission doubles the timeout (Karn and Partridge, "Improving round-trip time estimates in
-    /// reliable transport protocols", 1987).
-    pub fn overdue(&mut self, now: Instant, all: bool) -> Vec<(u64, Payload)> {
+    /// reliable transport protocols", 1987). All timeouts are multiplied by `patience`.
+    pub fn overdue(&mut self, now: Instant, all: bool, patience: u32) -> Vec<(u64, Payload)> {
         let timeout = (self.smoothed_rtt.unwrap_or_default() * 2).max(MIN_ACK_TIMEOUT) * 2u32.pow(self.retries.min(4));
-        let due = self.unacked.front().is_some_and(|first| now.since(first.sent_at) > timeout.min(MAX_ACK_TIMEOUT));
+        let due = self
+            .unacked
+            .front()
+            .is_some_and(|first| now.since(first.sent_at) > timeout.min(MAX_ACK_TIMEOUT) * patience);
         let burst = match (all, due) {
             (true, _) => MAX_UNACKED,
             (false, true) => {
@@ -194,11 +197,11 @@ mod tests {
             outbox.push(Instant::ZERO, payload());
         }
         outbox.on_ack(at(10), 1);
-        assert_eq!(numbers(outbox.overdue(at(300), false)), []);
-        assert_eq!(numbers(outbox.overdue(at(301), false)), [2]);
+        assert_eq!(numbers(outbox.overdue(at(300), false, 1)), []);
+        assert_eq!(numbers(outbox.overdue(at(301), false, 1)), [2]);
         outbox.on_ack(at(350), 2);
-        assert_eq!(numbers(outbox.overdue(at(351), false)), [3, 4], "it was missing, so more may be");
-        assert_eq!(numbers(outbox.overdue(at(351), true)), [3, 4, 5], "a failover sends all at once");
+        assert_eq!(numbers(outbox.overdue(at(351), false, 1)), [3, 4], "it was missing, so more may be");
+        assert_eq!(numbers(outbox.overdue(at(351), true, 1)), [3, 4, 5], "a failover sends all at once");
         outbox.on_ack(at(400), 5);
         assert_eq!(outbox.len(), 0);
     }
@@ -210,7 +213,7 @@ mod tests {
             outbox.push(Instant::ZERO, payload());
         }
         let beats = (1..=100).map(|beat| Instant::ZERO + Duration::from_millis(100 * beat));
-        let resent: usize = beats.map(|now| outbox.overdue(now, false).len()).sum();
+        let resent: usize = beats.map(|now| outbox.overdue(now, false, 1).len()).sum();
         assert!(resent <= 6, "{resent} in ten seconds");
     }
 }

@@ -34,6 +34,8 @@ pub struct DurableState {
     /// Index of the log entry with the last voters that this node received before it lost its vote; 0 for none. While its
     /// log has no later voters, its copy of the database is outdated.
     pub outdated_voters_index: u64,
+    /// Whether this node may have given the long votes of a large cluster. Each later start waits for these to expire (Q1).
+    pub had_long_votes: bool,
 }
 
 /// An event for the node.

@@ -16,6 +16,7 @@ mod fencing;
 mod grant;
 mod needed_links;
 mod networks;
+mod pace;
 mod readiness;
 mod recover;
 mod seat;
@@ -101,6 +102,8 @@ pub struct Node {
     unavailable_since: Option<Instant>,
     /// Number of the last write that is durable.
     durable_write: u64,
+    /// Number of the first write which says that this node may give long votes; 0 if an earlier start has made it.
+    long_votes_write: Option<u64>,
     /// Time at which the heartbeat last recomputed the addresses to dial.
     retargeted_at: Instant,
     /// The stored state from which this seat resumes.
@@ -166,6 +169,7 @@ impl Node {
             session_timers_run: false,
             unavailable_since: None,
             durable_write: 0,
+            long_votes_write: durable.had_long_votes.then_some(0),
             retargeted_at: Instant::ZERO,
             saved: None,
             last_record: None,
@@ -204,6 +208,8 @@ impl Node {
             Event::Consensus(fact) => self.quorum(|quorum, out| quorum.on_consensus_event(now, fact, out)),
         }
         self.drain_effects(now, out);
+        self.update_pace();
+        self.drain_effects(now, out);
         self.continue_records(now, out);
         self.publish_quorum(now, out);
         self.propagate_grant(now, out);
@@ -212,7 +218,7 @@ impl Node {
     fn on_start(&mut self, now: Now, out: &mut Vec<Effect>) {
         self.started_at = now.at;
         self.integration(|integration, out| integration.on_start(now, out));
-        self.quorum.on_start(now);
+        self.quorum.on_start(now, self.long_votes_write.is_some());
         self.resume_seat(now, out);
         out.push(Effect::Arm { timer: Timer::Heartbeat, at: now.at + self.settings.heartbeat });
     }
@@ -235,7 +241,11 @@ impl Node {
                 self.propagate_grant(now, out);
                 self.update_urgency(now);
                 self.channel(|channels, out| channels.on_timer(now.at, out));
-                self.link(|links, out| links.on_timer(now.at, out));
+                let distrust = self.channels.distrust_level();
+                self.link(|links, out| links.on_timer(now.at, distrust + 1, out));
+                if self.channels.is_greeting(now.at) {
+                    self.integration.on_slow_greeting();
+                }
                 self.integration(|integration, out| integration.on_timer(now, out));
                 // A grant for a minority can get into the log while the majority continues with its state (S2). So
                 // only a stable view with a valid lease counts as settled.
@@ -436,7 +446,7 @@ impl Node {
             }
             channel::Effect::ArmSilence { at } => out.push(Effect::Arm { timer: Timer::Silence, at }),
             channel::Effect::Distrust { late, level } => {
-                self.integration.on_late(late);
+                self.integration.on_late(now, late);
                 self.coordination.on_late(late);
                 out.push(Effect::Log(LogEvent::Distrust { late, level }));
             }
@@ -515,12 +525,15 @@ impl Node {
             I::Persist { number, promised, evictions, cluster, features_used } => {
                 self.channels.set_promised(promised);
                 let outdated_voters_index = self.quorum.outdated_voters_index();
-                let durable = DurableState { promised, evictions, cluster, features_used, outdated_voters_index };
+                let had_long_votes = self.stores_long_votes(number);
+                let durable =
+                    DurableState { promised, evictions, cluster, features_used, outdated_voters_index, had_long_votes };
                 out.push(Effect::Persist { number, durable });
             }
             I::FeaturesUsed(features) => self.on_features_used(features, out),
             I::NeededLinks { links } => {
                 self.integration_links = links;
+                self.update_pace();
                 self.update_needed_links(now.at);
             }
             I::DialNow { peer } => self.channel(|channels, out| channels.dial_now(now.at, &peer, out)),

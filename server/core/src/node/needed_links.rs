@@ -9,7 +9,7 @@ use super::Node;
 use crate::{
     integration::NeededLink,
     link,
-    types::{Address, Incarnation, Instant, Loss, NodeName},
+    types::{Address, BeatRate, Incarnation, Instant, Loss, NodeName},
     wire::{Hello, MAX_VERSION, MIN_VERSION},
 };
 
@@ -29,15 +29,15 @@ impl Node {
         let mut needed = self.integration_links.clone();
         let primary = self.quorum.grant().map(|grant| &grant.primary.name);
         let primary = primary.filter(|name| **name != self.settings.identity.name);
-        for (name, is_watched) in
-            self.voter_peers.iter().map(|name| (name, true)).chain(primary.map(|name| (name, false)))
+        for (name, rate) in
+            self.voter_peers.iter().map(|name| (name, BeatRate::Full)).chain(primary.map(|name| (name, BeatRate::Slow)))
         {
             if let Some(link) = needed.get_mut(name) {
-                link.is_watched |= is_watched;
+                link.rate = link.rate.max(rate);
             } else if let Some(report) = self.integration.report(name) {
                 let (identity, endpoints) = (report.origin.clone(), report.endpoints.clone());
                 let relays = self.integration.relays(name);
-                needed.insert(name.clone(), NeededLink { identity, endpoints, relays, is_watched });
+                needed.insert(name.clone(), NeededLink { identity, endpoints, relays, rate });
             }
         }
         if needed == self.needed_links {
@@ -47,8 +47,8 @@ impl Node {
             self.links.ensure_link(now, Arc::new(self.placeholder_hello(link)));
         }
         self.links.set_wanted(now, needed.iter().map(|(name, link)| (name.clone(), link.relays.clone())).collect());
-        let is_watched = needed.iter().map(|(name, link)| (name.clone(), link.is_watched)).collect();
-        self.channel(|channels, out| channels.set_wanted(now, is_watched, out));
+        let rates = needed.iter().map(|(name, link)| (name.clone(), link.rate)).collect();
+        self.channel(|channels, out| channels.set_wanted(now, rates, out));
         self.needed_links = needed;
         self.update_targets(now);
     }

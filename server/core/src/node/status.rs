@@ -32,6 +32,11 @@ impl Node {
         nodes
     }
 
+    /// Returns the nodes to which this node has a link. They are few, however large the cluster is.
+    pub fn linked_nodes(&self) -> impl Iterator<Item = &NodeName> {
+        self.links.iter().map(|(name, _)| name)
+    }
+
     /// Returns the status of one node.
     #[must_use]
     pub fn node(&self, now: Now, name: &NodeName) -> Option<NodeStatus> {

@@ -102,10 +102,7 @@ impl Quorum {
     /// Among equals, those with a full or stalled disk come last.
     fn leader_order(&self, report_of: ReportOf<'_>) -> Vec<&Identity> {
         // A former voter's own log may still list it as a voter, so use the newest known voters.
-        let is_known_voter = |identity: &&Identity| self.known_voters.contains(identity.id);
-        let members =
-            self.view.iter().flat_map(|view| &view.members).map(|member| &member.identity).filter(is_known_voter);
-        let mut order: Vec<&Identity> = members.collect();
+        let mut order = self.present_voters();
         let has_seat = order.iter().any(|identity| matches!(seat_of(identity, report_of), SeatAbility::Able(_)));
         let sort_key = |identity: &&Identity| {
             let witness =
@@ -265,6 +262,6 @@ impl Quorum {
     /// as the longest vote is valid, and then the lead.
     #[must_use]
     pub fn handover_timeout(&self) -> Duration {
-        self.max_vote_time + self.heartbeat * HANDOVER_TIMEOUT_BEATS * 3
+        self.max_vote_time() + self.heartbeat * HANDOVER_TIMEOUT_BEATS * 3
     }
 }

@@ -277,7 +277,7 @@ impl Electorate {
 impl Quorum {
     /// Moves the voter set towards the wanted voters, one change at a time. Only the primary does so.
     pub(super) fn reconcile_voters(&mut self, now: Now, report_of: ReportOf<'_>, out: Out<'_>) {
-        self.electorate.expire_change(now.at, self.max_vote_time);
+        self.electorate.expire_change(now.at, self.max_vote_time());
         let has_grant = |view: &ViewRecord| self.own_grant.as_ref().is_some_and(|own| own.grant.view == view.id);
         let leads = self.state.leading && self.stable_since.is_some();
         let Some(view) = self.view.clone().filter(|view| leads && has_grant(view)) else {
@@ -391,7 +391,7 @@ impl Quorum {
             |id: &NodeId| own_vote == Some(*id) || self.votes.has_voted_with(id, epoch, voter_sets.number);
         let since = has_majority(&voter_sets.sets, uses_joint_sets).then(|| change.joint_since.unwrap_or(now.at));
         let mut change = VoterChange { joint_since: since, ..change };
-        if since.is_some_and(|since| now.at.since(since) > self.max_vote_time) && self.is_log_replicated {
+        if since.is_some_and(|since| now.at.since(since) > self.max_vote_time()) && self.is_log_replicated {
             let (number, voters) = (self.next_number(), change.voters.clone());
             change.number = Some(number);
             out.push(Effect::Consensus(Order::SetVoters { number, voters }));

@@ -26,6 +26,7 @@ mod election;
 mod electorate;
 mod explain;
 mod grant_attempt;
+mod lease_length;
 mod recorded;
 mod requests;
 mod right;
@@ -56,8 +57,8 @@ use crate::{
     database::Rules,
     settings::{Forming, Settings},
     types::{
-        Candidacy, CauseKind, ClusterUid, Duration, Epoch, Identity, Instant, Member, NodeId, NodeName, Now, Profile,
-        Suffrage, ViewId, ViewRecord, Voter, VoterSets,
+        Candidacy, CauseKind, ClusterUid, Duration, Epoch, Identity, Instant, LARGE_CLUSTER_SLOWDOWN, NodeId, NodeName,
+        Now, Profile, Suffrage, ViewId, ViewRecord, Voter, VoterSets,
     },
     wire::{Payload, QuorumMessage},
 };
@@ -80,8 +81,11 @@ const MAX_UNRECORDED_VIEWS: usize = 64;
 pub struct Quorum {
     me: Identity,
     lease: Duration,
-    /// The longest validity of a vote.
-    max_vote_time: Duration,
+    /// The lease in a large cluster.
+    long_lease: Duration,
+    /// The longest extension of a vote by a round trip.
+    slack: Duration,
+    allows_long_votes: bool,
     heartbeat: Duration,
     profile: Arc<Profile>,
     forming: Forming,
@@ -143,7 +147,9 @@ impl Quorum {
         Self {
             me: settings.identity.clone(),
             lease: settings.lease,
-            max_vote_time: settings.lease + settings.slack,
+            long_lease: settings.lease * if settings.seat.is_none() { LARGE_CLUSTER_SLOWDOWN } else { 1 },
+            slack: settings.slack,
+            allows_long_votes: false,
             heartbeat: settings.heartbeat,
             profile: settings.profile.clone(),
             forming: settings.forming,
@@ -177,13 +183,6 @@ impl Quorum {
             leases: Leases::default(),
             priority_links: BTreeSet::new(),
             timer_deadline: None,
-        }
-    }
-
-    /// Handles the start of the node.
-    pub fn on_start(&mut self, now: Now) {
-        if self.cluster.is_some() {
-            self.right.on_start(now.at + self.max_vote_time);
         }
     }
 
@@ -471,12 +470,9 @@ impl Quorum {
 
     /// Requests the links between voters, which need heartbeats at the full rate like the links of watchers.
     fn update_priority_links(&mut self, out: Out<'_>) {
-        let is_peer = |member: &&Member| member.identity != self.me;
-        let is_voter = |member: &&Member| self.known_voters.list.iter().any(|voter| voter.id == member.identity.id);
-        let self_votes = self.suffrage != Suffrage::NonVoter;
-        let members = self.view.iter().flat_map(|view| &view.members);
-        let links = members.filter(is_peer).filter(|member| self_votes && is_voter(member));
-        let links: BTreeSet<NodeName> = links.map(|member| member.identity.name.clone()).collect();
+        let voters = if self.is_voter() { self.present_voters() } else { Vec::new() };
+        let peers = voters.into_iter().filter(|voter| **voter != self.me);
+        let links: BTreeSet<NodeName> = peers.map(|voter| voter.name.clone()).collect();
         if self.priority_links != links {
             self.priority_links = links.clone();
             out.push(Effect::NeededLinks(links));
@@ -495,7 +491,8 @@ impl Quorum {
     /// Counts the votes, and extends the right to act for as long as a majority votes for the grant.
     fn count_votes(&mut self, now: Now) {
         if let Some(epoch) = self.right.grant().map(|grant| grant.epoch) {
-            let until = self.votes.majority_until(epoch, self.own_voter_id()).min(now.at + self.max_vote_time);
+            let until =
+                self.votes.majority_until(epoch, self.own_voter_id()).min(now.at + self.vote_length() + self.slack);
             if until > now.at {
                 self.right.extend(epoch, until);
             }
@@ -532,7 +529,7 @@ impl Quorum {
                 }
             }
         }
-        Some(LeaseVote { epoch, voter_sets, recipients, length: self.lease })
+        Some(LeaseVote { epoch, voter_sets, recipients, length: self.vote_length() })
     }
 
     /// Arms the timer for the next moment at which something changes by time alone.
@@ -551,6 +548,16 @@ impl Quorum {
     /// Whether this exact boot is in the view installed last.
     fn is_member(&self, identity: &Identity) -> bool {
         self.view.as_ref().is_some_and(|view| view.contains(identity))
+    }
+
+    /// Returns the members of the view that are among the newest known voters, in rank order.
+    fn present_voters(&self) -> Vec<&Identity> {
+        let Some(view) = &self.view else { return Vec::new() };
+        let position =
+            |voter: &Voter| view.members.position(&voter.name).filter(|&at| view.members[at].identity.id == voter.id);
+        let mut positions: Vec<usize> = self.known_voters.list.iter().filter_map(position).collect();
+        positions.sort_unstable();
+        positions.into_iter().map(|at| &view.members[at].identity).collect()
     }
 
     /// The other members of the view.

@@ -9,11 +9,8 @@ use alloc::{
 
 use crate::{
     channel,
-    types::{Duration, Epoch, Grant, Identity, Instant, NodeName, ViewRecord},
+    types::{Duration, Epoch, Grant, Identity, Instant, MAX_SMALL_CLUSTER, NodeName, ViewRecord},
 };
-
-/// In clusters up to this size, all members exchange heartbeats with each other at the full rate.
-pub const MAX_FULL_MESH: usize = 9;
 
 /// How long this node remembers the end of the leases and votes that it gave.
 pub const ISSUED_RETENTION: Duration = Duration::from_secs(10);
@@ -119,7 +116,7 @@ impl Right {
 
     /// Whether some members exchange no full-rate heartbeats, so that leases must be forwarded.
     pub fn is_large_cluster(&self) -> bool {
-        self.members.len() > MAX_FULL_MESH
+        self.members.len() > MAX_SMALL_CLUSTER
     }
 
     /// Extends the right under this grant to at least `until`.

@@ -71,7 +71,7 @@ impl Quorum {
         let grant = self.right.grant()?;
         let is_sole_voter =
             self.votes.majority_until(grant.epoch, self.own_voter_id()) == Instant::from_nanos(u64::MAX);
-        is_sole_voter.then_some((grant.epoch, &grant.view, self.lease))
+        is_sole_voter.then_some((grant.epoch, &grant.view, self.vote_length()))
     }
 
     /// The primary of the newest known grant.

@@ -15,12 +15,14 @@ use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 use super::{
     Quorum,
     effect::{Out, send},
-    right::{IssuedLeases, MAX_FULL_MESH},
+    right::IssuedLeases,
     tally::majority_expiry,
 };
 use crate::{
     channel::shorten_for_drift,
-    types::{Duration, Epoch, Grant, Identity, Instant, NodeId, NodeName, Now, ViewRecord, VoterSets},
+    types::{
+        Duration, Epoch, Grant, Identity, Instant, MAX_SMALL_CLUSTER, NodeId, NodeName, Now, ViewRecord, VoterSets,
+    },
     wire::QuorumMessage,
 };
 
@@ -37,7 +39,7 @@ pub struct Switch {
     voter_sets: Arc<VoterSets>,
     /// Members that stopped acting under earlier grants. The two times say until when others may act on a member's
     /// leases and votes: first nodes outside the view, then members.
-    ready: BTreeMap<NodeName, (Instant, Instant)>,
+    ready: BTreeMap<NodeId, (Instant, Instant)>,
     /// Whether the primary has reported the switch as complete.
     is_complete: bool,
     /// No node acts under an earlier grant any more.
@@ -60,10 +62,7 @@ impl Switch {
         }
         // Quorum depends on a majority, so it is over when the leases and votes of any majority have expired. A late
         // member delays nothing.
-        let expiry_of = |id: &NodeId| {
-            let member = self.view.members.iter().find(|member| member.identity.id == *id)?;
-            self.ready.get(&member.identity.name).map(|(outside, within)| *outside.max(within))
-        };
+        let expiry_of = |id: &NodeId| self.ready.get(id).map(|(outside, within)| *outside.max(within));
         majority_expiry(&self.voter_sets.sets, expiry_of)
     }
 
@@ -85,7 +84,7 @@ impl Quorum {
     ) {
         // Other nodes may wait, by their own clocks, until the longest vote has expired, and then vote for the next
         // grant at once. So callers wait that long, plus one heartbeat.
-        let timeout = with_max_drift(with_max_drift(self.max_vote_time)) + self.heartbeat;
+        let timeout = with_max_drift(with_max_drift(self.max_vote_time())) + self.heartbeat;
         self.right.yield_to(now.at, grant.epoch, timeout);
         self.own_grant = self.own_grant.take().filter(|own| own.grant.epoch >= grant.epoch);
         let (is_complete, has_started, ready) = (false, false, BTreeMap::new());
@@ -101,7 +100,7 @@ impl Quorum {
     /// Returns the members to notify that this node has switched: all members, or in larger clusters only the voters
     /// and the primary. The primary notifies the others.
     fn switch_recipients<'a>(&'a self, switch: &'a Switch) -> impl Iterator<Item = &'a Identity> {
-        let notifies_all = switch.view.members.len() <= MAX_FULL_MESH || switch.grant.primary == self.me;
+        let notifies_all = switch.view.members.len() <= MAX_SMALL_CLUSTER || switch.grant.primary == self.me;
         let is_voter = |identity: &Identity| switch.voter_sets.sets.iter().any(|set| set.contains(&identity.id));
         let members =
             switch.view.members.iter().map(|member| &member.identity).filter(|identity| **identity != self.me);
@@ -132,7 +131,7 @@ impl Quorum {
             let ended = now.at - shorten_for_drift(issued.expired_for);
             let outside = if issued.outside.is_zero() { ended } else { now.at + with_max_drift(issued.outside) };
             let ends = (outside, now.at + with_max_drift(issued.within));
-            switch.ready.entry(member.name.clone()).or_insert(ends);
+            switch.ready.entry(member.id).or_insert(ends);
         }
     }
 
@@ -183,7 +182,7 @@ impl Quorum {
         switch.has_started = true;
         let Switch { grant, view, voter_sets, ready, .. } = switch.clone();
         let ended = ready.values().map(|(outside, _)| *outside).max().filter(|_| ready.len() == view.members.len());
-        let is_large_cluster = view.members.len() > MAX_FULL_MESH;
+        let is_large_cluster = view.members.len() > MAX_SMALL_CLUSTER;
         if is_large_cluster && grant.primary == self.me {
             let is_voter = |identity: &&Identity| voter_sets.sets.iter().any(|set| set.contains(&identity.id));
             let epoch = grant.epoch;

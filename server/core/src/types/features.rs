@@ -8,7 +8,7 @@ use core::{fmt, ops::BitOr};
 pub struct Features(pub u64);
 
 /// The features of this release and their names. A bit and its name never change, and are never reused.
-const FEATURE_NAMES: [(Features, &str); 10] = [
+const FEATURE_NAMES: [(Features, &str); 11] = [
     (Features::ACCESS_RULES, "access-rules"),
     (Features::TICKETS, "tickets"),
     (Features::VALUE_HISTORY, "value-history"),
@@ -19,6 +19,7 @@ const FEATURE_NAMES: [(Features, &str); 10] = [
     (Features::NAMED_RISKS, "named-risks"),
     (Features::MEMBER_CURSORS, "member-cursors"),
     (Features::BARRIER_RESULTS, "barrier-results"),
+    (Features::LARGE_CLUSTERS, "large-clusters"),
 ];
 
 impl Features {
@@ -42,8 +43,11 @@ impl Features {
     pub const MEMBER_CURSORS: Self = Self(1 << 8);
     /// Results, values and rendezvous of barriers. An agent without it would let other participants pass.
     pub const BARRIER_RESULTS: Self = Self(1 << 9);
+    /// Slower heartbeats, longer leases and views as differences, above nine nodes. An agent without it would lose quorum.
+    pub const LARGE_CLUSTERS: Self = Self(1 << 10);
     /// The features that the previous release lacks. Only these can be disabled.
-    pub const NEW: Self = Self(Self::NAMED_RISKS.0 | Self::MEMBER_CURSORS.0 | Self::BARRIER_RESULTS.0);
+    pub const NEW: Self =
+        Self(Self::NAMED_RISKS.0 | Self::MEMBER_CURSORS.0 | Self::BARRIER_RESULTS.0 | Self::LARGE_CLUSTERS.0);
 
     /// All features of this release.
     #[must_use]

@@ -8,6 +8,7 @@ mod ids;
 mod loss;
 mod member_changes;
 mod networks;
+mod pace;
 mod quorum;
 pub mod resource;
 pub mod service;
@@ -21,6 +22,7 @@ pub use ids::{Address, Boot, ConnId, DeviceName, Identity, NameError, Network, N
 pub use loss::Loss;
 pub use member_changes::{KnownMembers, join_kind};
 pub use networks::{Networks, Reach};
+pub use pace::{BeatRate, LARGE_CLUSTER_SLOWDOWN, MAX_SMALL_CLUSTER, Pace};
 pub use quorum::{
     Candidacy, ClusterUid, DiskFault, Epoch, Grant, Profile, SeatAbility, Suffrage, Voter, VoterPolicy, VoterSets,
 };

@@ -84,8 +84,14 @@ impl Members {
     /// The member of that name.
     #[must_use]
     pub fn get(&self, name: &NodeName) -> Option<&Member> {
+        self.list.get(self.position(name)?)
+    }
+
+    /// Returns the position of the member of that name, in rank order.
+    #[must_use]
+    pub fn position(&self, name: &NodeName) -> Option<usize> {
         let index = self.by_name.binary_search_by(|&index| self.list[index as usize].identity.name.cmp(name)).ok()?;
-        self.list.get(self.by_name[index] as usize)
+        Some(self.by_name[index] as usize)
     }
 }
 

@@ -6,6 +6,7 @@ mod access;
 mod common;
 mod features;
 mod golden;
+mod overload;
 mod scenarios;
 mod seeds;
 mod sites;

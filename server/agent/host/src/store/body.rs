@@ -52,6 +52,8 @@ struct IdentityMessage {
     known_starts: Vec<StartMessage>,
     #[prost(uint64, tag = "13")]
     outdated_voters_index: u64,
+    #[prost(bool, tag = "14")]
+    had_long_votes: bool,
 }
 
 #[derive(Message)]
@@ -117,6 +119,7 @@ impl IdentityFile {
             known_starts: self.known_starts.iter().map(StartMessage::of).collect(),
             features_used: self.durable.features_used.0,
             outdated_voters_index: self.durable.outdated_voters_index,
+            had_long_votes: self.durable.had_long_votes,
             promised: self.durable.promised.0,
             evictions: evictions.collect(),
             cluster_uid: self.durable.cluster.map(|cluster| cluster.0.to_vec()).unwrap_or_default(),
@@ -151,6 +154,7 @@ impl IdentityFile {
                 cluster,
                 features_used: Features(message.features_used),
                 outdated_voters_index: message.outdated_voters_index,
+                had_long_votes: message.had_long_votes,
             },
         })
     }

@@ -29,6 +29,7 @@ fn sample() -> DurableState {
         cluster: Some(ClusterUid([9; 16])),
         features_used: quorate_core::types::Features(5),
         outdated_voters_index: 12,
+        had_long_votes: true,
     }
 }
 

@@ -6,10 +6,24 @@ use super::{FollowerState, Settling, Stage, history::send_history};
 use crate::{
     integration::{Effect, Integration, causes, effect::Out},
     types::{Duration, Identity, Member, NodeName, Now, ViewId, ViewRecord},
-    wire::{Payload, Proposal, RejectReason},
+    wire::{Payload, Proposal, ProposalDiff, RejectReason},
 };
 
 impl Integration {
+    /// Handles a proposal that comes as a difference, or asks for the whole one.
+    pub(in crate::integration) fn on_prepare_diff(
+        &mut self,
+        now: Now,
+        from: &Identity,
+        diff: &ProposalDiff,
+        out: Out<'_>,
+    ) {
+        match self.history.get(&diff.base).and_then(|base| diff.apply(base)) {
+            Some(proposal) => self.on_prepare(now, from, Arc::new(proposal), out),
+            None => self.reject(&from.name, diff.id.clone(), RejectReason::UnknownBase, out),
+        }
+    }
+
     /// Handles a controller's proposal.
     pub(in crate::integration) fn on_prepare(
         &mut self,
@@ -31,16 +45,23 @@ impl Integration {
         if let Some(reason) = self.reject_reason(from, &proposal) {
             return self.reject(&from.name, proposal.id.clone(), reason, out);
         }
-        let settling = match &self.stage {
+        let mut settling = match &self.stage {
             Stage::Settling(settling) => settling.clone(),
             stage => stage.current_proposal().map_or_else(|| Settling::new(now), |(_, settling)| settling.clone()),
         };
+        if self.is_large() && self.stage.is_under_way() {
+            settling.abandon();
+        }
         let causes = self.causes();
         self.leave_view(Some(from.name.clone()), causes::summary(&causes), out);
         let write = self.promise(proposal.id.incarnation, out);
-        let in_map = |member: &&Member| self.map.get(&member.identity.name) == Some(&member.identity);
+        // In a large cluster the reports take a while, so the maps differ. Only the controller judges the others there.
+        let in_map = |member: &&Member| {
+            (!self.is_large() || member.identity == *from)
+                && self.map.get(&member.identity.name) == Some(&member.identity)
+        };
         let expected = proposal.members.iter().filter(in_map).map(|member| member.identity.name.clone()).collect();
-        let deadline = now.at + self.settings.phase_timeout + self.settings.phase_timeout / 2;
+        let deadline = now.at + self.phase_timeout(&settling) * 3 / 2;
         let following = FollowerState { proposal, expected, deadline, settling, learned: Vec::new() };
         self.stage = Stage::Promising(following, write);
         self.arm(deadline, out);
@@ -103,7 +124,10 @@ impl Integration {
             return self.reject(from, view.id.clone(), RejectReason::Promised, out);
         }
         let learned = core::mem::take(&mut following.learned);
-        let following = FollowerState { deadline: now.at + self.settings.phase_timeout, ..following.clone() };
+        let mut following = following.clone();
+        following.deadline = now.at + self.phase_timeout(&following.settling);
+        let with_members = || Arc::new(ViewRecord { members: following.proposal.members.clone(), ..(**view).clone() });
+        let view = &if view.members.is_empty() { with_members() } else { view.clone() };
         self.merge_history(learned, out);
         self.install(now, view, out);
         let deadline = following.deadline;
@@ -123,7 +147,7 @@ impl Integration {
     ) {
         let Some(current) = &self.current else { return };
         if current.id == *id && self.in_view && !self.stable && id.controller == *from {
-            self.become_stable(id.clone(), Some(install), out);
+            self.become_stable(now, id.clone(), Some(install), out);
             self.arm_batch(now, out);
         }
     }

@@ -57,21 +57,26 @@ fn extend_bounded(learned: &mut Vec<Arc<ViewRecord>>, views: Vec<Arc<ViewRecord>
     learned.extend(views.into_iter().take(room));
 }
 
-/// Sends earlier views in messages of bounded size, and marks the last message.
-pub(super) fn send_history(to: &NodeName, id: &ViewId, views: Vec<Arc<ViewRecord>>, out: Out<'_>) {
-    let mut chunks = Vec::from([Vec::new()]);
-    let mut members = 0;
+/// Splits views into the contents of messages of bounded size.
+pub fn chunk_views(views: Vec<Arc<ViewRecord>>) -> Vec<Vec<Arc<ViewRecord>>> {
+    let (mut chunks, mut members) = (Vec::<Vec<_>>::new(), 0);
     for view in views {
-        let full = chunks.last().is_some_and(|chunk: &Vec<_>| chunk.len() >= MESSAGE_LIMITS.0);
-        if full || members + view.members.len() > MESSAGE_LIMITS.1 {
-            chunks.push(Vec::new());
-            members = 0;
-        }
         members += view.members.len();
-        chunks.last_mut().expect("there is always one").push(view);
+        match chunks.last_mut().filter(|chunk| chunk.len() < MESSAGE_LIMITS.0 && members <= MESSAGE_LIMITS.1) {
+            Some(chunk) => chunk.push(view),
+            None => {
+                members = view.members.len();
+                chunks.push(Vec::from([view]));
+            }
+        }
     }
-    let count = chunks.len();
-    for (number, views) in chunks.into_iter().enumerate() {
-        out.push(Effect::send(to, Payload::History { id: id.clone(), views, last: number + 1 == count }));
-    }
+    chunks
+}
+
+/// Sends earlier views, and marks the last message.
+pub(super) fn send_history(to: &NodeName, id: &ViewId, views: Vec<Arc<ViewRecord>>, out: Out<'_>) {
+    let mut chunks = chunk_views(views);
+    let last = chunks.pop().unwrap_or_default();
+    let messages = chunks.into_iter().map(|views| (views, false)).chain([(last, true)]);
+    out.extend(messages.map(|(views, last)| Effect::send(to, Payload::History { id: id.clone(), views, last })));
 }

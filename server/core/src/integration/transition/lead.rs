@@ -9,9 +9,9 @@ use alloc::{
 
 use super::{ControllerState, Phase, Settling, Stage, history::send_history};
 use crate::{
-    integration::{Effect, Integration, causes, effect::Out, map::Topology},
-    types::{Duration, Incarnation, Member, MemberDetails, NodeName, Now, ViewId, ViewRecord},
-    wire::{Payload, Proposal, RejectReason},
+    integration::{Effect, Integration, causes, effect::Out, map::Topology, timing::MAX_DOUBLINGS},
+    types::{Duration, Incarnation, Instant, Member, MemberDetails, Members, NodeName, Now, ViewId, ViewRecord},
+    wire::{Payload, Proposal, ProposalDiff, RejectReason},
 };
 
 impl Integration {
@@ -27,7 +27,7 @@ impl Integration {
         let proposal = Arc::new(Proposal { id: id.clone(), members });
         self.leave_view(Some(self.me.name.clone()), causes::summary(&causes), out);
         let write = self.promise(id.incarnation, out);
-        let deadline = now.at + self.settings.phase_timeout;
+        let deadline = now.at + self.phase_timeout(&settling);
         self.stage = Stage::Leading(ControllerState {
             proposal,
             settling,
@@ -39,6 +39,25 @@ impl Integration {
             phase: Phase::Promising(write),
         });
         self.arm(deadline, out);
+    }
+
+    /// Sends a proposal to its members. In a large cluster, those of the present view get only the difference.
+    pub(super) fn send_proposal(&self, proposal: &Arc<Proposal>, out: Out<'_>) {
+        let base = self.current.as_ref().filter(|_| self.is_large());
+        let diff = base.map(|base| (base, Arc::new(ProposalDiff::between(base, proposal))));
+        for member in proposal.members.iter().filter(|member| member.identity != self.me) {
+            let payload = match &diff {
+                Some((base, diff)) if base.contains(&member.identity) => Payload::PrepareDiff(diff.clone()),
+                _ => Payload::Prepare(proposal.clone()),
+            };
+            out.push(Effect::send(&member.identity.name, payload));
+        }
+    }
+
+    /// Returns the deadline of a phase that this node begins now as the controller.
+    fn phase_deadline(&self, now: Now) -> Instant {
+        let settling = self.stage.current_proposal().map(|(_, settling)| settling);
+        now.at + settling.map(|settling| self.phase_timeout(settling)).unwrap_or_default()
     }
 
     /// Converts a member of the map to a member of the next view.
@@ -62,6 +81,7 @@ impl Integration {
         head: Option<ViewId>,
         out: Out<'_>,
     ) {
+        let deadline = self.phase_deadline(now);
         let Stage::Leading(lead) = &mut self.stage else { return };
         let is_member = lead.proposal.members.get(from).is_some();
         if lead.proposal.id != *id || !matches!(lead.phase, Phase::Preparing) || !is_member {
@@ -78,9 +98,8 @@ impl Integration {
             }
         }
         let holders: BTreeSet<NodeName> = unknown.into_values().collect();
-        lead.deadline = now.at + self.settings.phase_timeout;
+        lead.deadline = deadline;
         lead.phase = Phase::Fetching(holders.clone());
-        let (id, deadline) = (id.clone(), lead.deadline);
         self.arm(deadline, out);
         for peer in &holders {
             self.send_fetch(peer, id.clone(), out);
@@ -97,6 +116,7 @@ impl Integration {
 
     /// Commits the view, once all members have promised and all earlier views are known.
     pub(in crate::integration) fn commit(&mut self, now: Now, out: Out<'_>) {
+        let deadline = self.phase_deadline(now);
         let Stage::Leading(lead) = &mut self.stage else { return };
         let learned = core::mem::take(&mut lead.learned);
         let (proposal, heads, settling) = (lead.proposal.clone(), lead.heads.clone(), lead.settling.clone());
@@ -113,17 +133,20 @@ impl Integration {
         });
         let others = proposal.members.iter().map(|member| &member.identity).filter(|identity| **identity != self.me);
         let waiting: BTreeSet<NodeName> = others.map(|identity| identity.name.clone()).collect();
-        lead.deadline = now.at + self.settings.phase_timeout;
+        lead.deadline = deadline;
         lead.phase = Phase::Committing { view: view.clone(), waiting: waiting.clone(), since: now.at };
-        let deadline = lead.deadline;
         self.arm(deadline, out);
         self.merge_history(learned, out);
         let mut missing: BTreeMap<&Option<ViewId>, Vec<Arc<ViewRecord>>> = BTreeMap::new();
+        let without_members = || Arc::new(ViewRecord { members: Members::default(), ..(*view).clone() });
+        let commit = if self.is_large() { without_members() } else { view.clone() };
         for name in &waiting {
             let Some(head) = heads.get(name) else { continue };
             let views = missing.entry(head).or_insert_with(|| self.history.missing_from(head.as_ref()));
-            send_history(name, &view.id, views.clone(), out);
-            out.push(Effect::send(name, Payload::Commit(view.clone())));
+            if !views.is_empty() {
+                send_history(name, &view.id, views.clone(), out);
+            }
+            out.push(Effect::send(name, Payload::Commit(commit.clone())));
         }
         self.install(now, &view, out);
         self.check_stable(now, out);
@@ -152,7 +175,7 @@ impl Integration {
         for report in self.reports.iter().filter(|report| report.leaving) {
             out.push(Effect::send(&report.origin.name, Payload::Farewell { id: view.id.clone() }));
         }
-        self.become_stable(view.id.clone(), Some(install), out);
+        self.become_stable(now, view.id.clone(), Some(install), out);
         self.arm_batch(now, out);
     }
 
@@ -171,6 +194,7 @@ impl Integration {
             return;
         }
         let message = match reason {
+            RejectReason::UnknownBase => return out.push(Effect::send(from, Payload::Prepare(lead.proposal.clone()))),
             RejectReason::Promised => format!("{from} has promised a higher view, or stopped waiting"),
             RejectReason::Outranked => format!("{from} prefers another controller"),
             RejectReason::NotMember => format!("{from} restarted"),
@@ -198,7 +222,10 @@ impl Integration {
         };
         let list: Vec<&str> = silent.iter().map(NodeName::as_str).collect();
         let reason = format!("no answer in time from {}", list.join(", "));
-        if self.is_in_time(now, deadline) {
+        // When many are late, they probably share the cause. Longer timeouts come first then.
+        let are_many = self.is_large() && silent.len() > (lead.proposal.members.len() / 10).max(2);
+        let may_wait_longer = are_many && lead.settling.abandoned < MAX_DOUBLINGS;
+        if self.is_in_time(now, deadline) && !may_wait_longer {
             self.unresponsive.extend(silent.into_iter().map(|name| (name, now.at)));
         }
         self.abort(now, reason, out);

@@ -31,15 +31,13 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{Effect, Integration, effect::Out, overlay::Overlay};
+pub use history::chunk_views;
+
+use super::{Effect, Integration, effect::Out, overlay::Overlay, timing::MAX_DOUBLINGS};
 use crate::{
     types::{Duration, Identity, Incarnation, Instant, Member, NodeName, Now, ViewId, ViewRecord},
-    wire::{Payload, Proposal},
+    wire::Proposal,
 };
-
-/// Factor by which the map must be steady for longer before a first view. Forming nodes also collect their updates for
-/// longer.
-const FORMING_SETTLE_FACTOR: u32 = 4;
 
 /// The stage of this node in a transition.
 #[derive(Clone, Hash, Debug)]
@@ -85,6 +83,8 @@ pub struct Settling {
     changed_at: Instant,
     /// Number of attempts that this node has led so far.
     attempts: u32,
+    /// Number of attempts of any controller that this node has abandoned so far, as far as they extend the timeouts.
+    abandoned: u32,
     /// Deadline for the first choice of controller to start leading.
     lead_deadline: Option<Instant>,
 }
@@ -92,7 +92,17 @@ pub struct Settling {
 impl Settling {
     /// Starts the settling now.
     fn new(now: Now) -> Self {
-        Self { started: now.at, changed_at: now.at, attempts: 0, lead_deadline: None }
+        Self { started: now.at, changed_at: now.at, attempts: 0, abandoned: 0, lead_deadline: None }
+    }
+
+    /// Returns the number of attempts that this node has abandoned.
+    pub(super) fn abandoned(&self) -> u32 {
+        self.abandoned
+    }
+
+    /// Counts an abandoned attempt.
+    fn abandon(&mut self) {
+        self.abandoned = (self.abandoned + 1).min(MAX_DOUBLINGS);
     }
 }
 
@@ -168,7 +178,8 @@ impl Integration {
         let has_same_members =
             current.members.len() == self.map.len() && self.map.iter().all(|identity| current.contains(identity));
         let reports_other_view = |name: &NodeName| {
-            let report = self.reports.get(name);
+            // All members have installed the view, so a report with an earlier one is outdated.
+            let report = self.reports.get(name).filter(|report| report.view.as_ref() >= Some(&current.id));
             *name != self.me.name
                 && report.is_some_and(|report| report.unsettled || report.view.as_ref() > Some(&current.id))
         };
@@ -188,12 +199,7 @@ impl Integration {
     fn settle_deadline(&self, settling: &Settling) -> Instant {
         let forming = self.current.is_none();
         let first = if forming { settling.started.max(self.form_until) } else { settling.started };
-        first + self.settings.settle_max
-    }
-
-    /// Returns the time for which the map must have been steady.
-    fn steady_time(&self) -> Duration {
-        self.settings.settle_time * if self.current.is_none() { FORMING_SETTLE_FACTOR } else { 1 }
+        first + self.settle_limit()
     }
 
     fn arm(&mut self, at: Instant, out: Out<'_>) {
@@ -204,6 +210,14 @@ impl Integration {
     /// The node that must lead: the best-ranked one of the map that was not skipped.
     pub(super) fn candidate(&self) -> Option<&NodeName> {
         self.ranking.iter().find(|name| !self.skipped.contains(*name)).or(self.ranking.first())
+    }
+
+    /// Returns the node that leads the transition, or is expected to; none if no transition is needed.
+    pub(super) fn controller(&self) -> Option<&NodeName> {
+        match &self.stage {
+            Stage::Settling(_) => self.candidate(),
+            stage => stage.current_proposal().map(|(proposal, _)| &proposal.id.controller),
+        }
     }
 
     /// Returns a reason in the map to abandon the transition, if there is one.
@@ -223,7 +237,9 @@ impl Integration {
             return Some(format!("{} became unreachable", member.identity.name));
         }
         let Stage::Leading(lead) = &self.stage else { return None };
+        // In a large cluster, another attempt costs as much as another transition.
         let can_still_admit = matches!(lead.phase, Phase::Promising(_) | Phase::Preparing)
+            && !self.is_large()
             && now.at.since(lead.settling.started) < self.settings.settle_max;
         // A lost member that returns is not a newcomer: it joins again only after it has been stable for a while.
         // Admitting it at once would change the view, and its next outage would change the view again (V6).
@@ -239,9 +255,12 @@ impl Integration {
         let Some((proposal, settling)) = self.stage.current_proposal() else { return };
         let (id, mut settling) = (proposal.id.clone(), settling.clone());
         out.push(Effect::Aborted { id, reason });
+        if self.is_large() {
+            settling.abandon();
+        }
         settling.changed_at = now.at;
         settling.lead_deadline = None;
-        if now.at.since(settling.started) > self.settings.settle_max {
+        if now.at.since(settling.started) > self.settle_limit() {
             // The next attempt waits for a steady map again, but not for ever.
             settling.started = now.at;
         }
@@ -294,27 +313,29 @@ impl Integration {
         if self.unresponsive.contains_key(&self.me.name) {
             return self.arm(now.at + self.settings.phase_timeout, out);
         }
-        if now.at < limit && self.expects_joiners() {
+        if now.at < limit && self.expects_joiners(now) {
             return self.arm(limit.min(now.at + self.steady_time()), out);
         }
         if lead_deadline.is_some_and(|deadline| deadline <= now.at) {
-            self.stage = Stage::Settling(Settling { lead_deadline: None, ..settling });
+            self.stage = Stage::Settling(Settling { lead_deadline: None, ..settling.clone() });
             if let Some(candidate) = self.candidate().cloned() {
                 self.skipped.insert(candidate);
             }
         }
         let leads = self.candidate() == Some(&self.me.name);
-        if leads && self.current.is_none() && now.at < self.first_view_time() {
+        if leads && now.at < self.earliest_lead(&settling) {
             // The awaited node may be gone before that, so check again in between.
-            return self.arm(self.first_view_time().min(now.at + self.settings.settle_max), out);
+            return self.arm(self.earliest_lead(&settling).min(now.at + self.settings.settle_max), out);
         }
-        if lead_deadline.is_none() {
+        if lead_deadline.is_none() && (leads || !self.is_large()) {
             out.push(Effect::MapChanged { members: self.ranking.clone() });
         }
         if leads {
             return self.start_leading(now, out);
         }
-        let deadline = now.at.max(self.form_until) + self.settings.phase_timeout;
+        let candidate_wait =
+            if self.is_large() && self.is_only_growing() { self.settle_limit() } else { Duration::ZERO };
+        let deadline = now.at.max(self.form_until) + self.phase_timeout(&settling) + candidate_wait;
         if let Stage::Settling(settling) = &mut self.stage {
             let deadline = *settling.lead_deadline.get_or_insert(deadline);
             self.arm(deadline, out);
@@ -323,27 +344,50 @@ impl Integration {
 
     /// Whether the map only grows, and some reachable nodes without a view are not in it yet. Their reports are
     /// in transit, and waiting lets all of them join at once (V7).
-    fn expects_joiners(&self) -> bool {
-        if self.members().any(|identity| self.map.get(&identity.name) != Some(identity)) {
+    fn expects_joiners(&self, now: Now) -> bool {
+        if !self.is_only_growing() {
             return false;
         }
         let is_joining = |report: &Arc<crate::wire::Report>| {
             let name = &report.origin.name;
             let unresponsive = self.unresponsive.contains_key(name) || report.unresponsive.contains(name);
             let is_excluded = self.evictions.has(name) || unresponsive || !self.is_connected(name);
-            report.view.is_none() && !report.leaving && !is_excluded && !self.map.has(name)
+            let is_new = report.view.is_none() || self.is_large() && report.since.is_none();
+            is_new && !report.leaving && !is_excluded && !self.map.has(name)
         };
-        self.reports.iter().any(is_joining)
+        self.is_behind(now) || self.reports.iter().any(is_joining)
     }
 
     /// Returns when a node without a view may form its first view. The node waits ten times as long while it can reach
     /// nodes that are not in its map, or that rank before it. These are likely to admit it, and it would then have to
     /// leave its own view again.
     fn first_view_time(&self) -> Instant {
-        let alone = self.map.len() == 1 && self.peers.values().any(|peer| peer.up);
+        let alone = self.map.len() == 1 && (self.has_slow_peer || self.peers.values().any(|peer| peer.up));
+        if alone || self.is_outranked() { self.form_until + self.admission_wait() } else { self.form_until }
+    }
+
+    /// Whether a connected node ranks before this one.
+    fn is_outranked(&self) -> bool {
         let best = self.best_connected(&self.topology(), 1);
-        let is_outranked = best.first().is_some_and(|&best| *self.reports.roster().name(best) != self.me.name);
-        if alone || is_outranked { self.form_until + self.settings.form_time * 9 } else { self.form_until }
+        best.first().is_some_and(|&best| *self.reports.roster().name(best) != self.me.name)
+    }
+
+    /// Returns the earliest time at which this node may lead. Among many nodes, small groups do not merge while a better node
+    /// is likely to admit them all.
+    fn earliest_lead(&self, settling: &Settling) -> Instant {
+        match self.current {
+            None => self.first_view_time(),
+            Some(_)
+                if self.is_large()
+                    && self.stable
+                    && self.is_only_growing()
+                    && self.is_outranked()
+                    && self.skipped.is_empty() =>
+            {
+                settling.started + self.admission_wait()
+            }
+            Some(_) => Instant::ZERO,
+        }
     }
 
     /// Makes a promise durable. Everything that relies on it waits for the write.
@@ -382,9 +426,7 @@ impl Integration {
             Stage::Leading(lead) if matches!(lead.phase, Phase::Promising(write) if number >= write) => {
                 lead.phase = Phase::Preparing;
                 let proposal = lead.proposal.clone();
-                for member in proposal.members.iter().filter(|member| member.identity != self.me) {
-                    out.push(Effect::send(&member.identity.name, Payload::Prepare(proposal.clone())));
-                }
+                self.send_proposal(&proposal, out);
                 self.on_promise(now, &self.me.name.clone(), &proposal.id, self.view_id(), out);
             }
             _ => {}
@@ -412,7 +454,8 @@ impl Integration {
         self.arm_batch(now, out);
     }
 
-    fn become_stable(&mut self, id: ViewId, install: Option<Duration>, out: Out<'_>) {
+    fn become_stable(&mut self, now: Now, id: ViewId, install: Option<Duration>, out: Out<'_>) {
+        self.pacing.stable_at = now.at;
         self.stable = true;
         self.stage = Stage::Idle;
         out.push(Effect::Stable { id, install });

@@ -68,7 +68,7 @@ impl Host {
             ..Settings::new("model", self.identity.clone(), Vec::new())
         };
         let mut quorum = Quorum::new(&settings, Some(CLUSTER));
-        quorum.on_start(now);
+        quorum.on_start(now, false);
         self.quorum = Some(quorum);
     }
 
@@ -128,7 +128,7 @@ impl Heartbeat {
     pub fn counts_from(&self, now: Instant) -> Instant {
         let options = BeatOptions {
             wanted: true,
-            distrust: false,
+            distrust: 0,
             prompt: true,
             period: TICK,
             full_rate: true,
