@@ -9,4 +9,5 @@ mod files;
 mod hosts;
 mod log;
 mod peers;
+mod readers;
 mod store;
