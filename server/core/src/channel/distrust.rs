@@ -7,7 +7,7 @@ use crate::types::Duration;
 
 /// Highest level of distrust.
 const MAX_LEVEL: u32 = 8;
-/// Number of punctual timers that lower the level by one.
+/// Number of punctual heartbeats that lower the level by one.
 const PUNCTUAL_PER_LEVEL: u32 = 10;
 
 /// How far a node distrusts its own timers.
@@ -18,10 +18,10 @@ pub struct Distrust {
 }
 
 impl Distrust {
-    /// Records that a timer of the given period fired `late`. Returns whether the level rose.
-    pub fn on_timer(&mut self, late: Duration, period: Duration) -> bool {
+    /// Records that a timer of `beats` periods fired `late`. Returns whether the level rose.
+    pub fn on_timer(&mut self, late: Duration, period: Duration, beats: u32) -> bool {
         if late < period {
-            self.punctual += 1;
+            self.punctual += beats;
             if self.punctual >= PUNCTUAL_PER_LEVEL {
                 self.punctual = 0;
                 self.level = self.level.saturating_sub(1);
@@ -55,15 +55,15 @@ mod tests {
     fn late_timers_extend_timeouts_until_timers_are_punctual() {
         let period = Duration::from_millis(100);
         let mut distrust = Distrust::default();
-        assert!(!distrust.on_timer(period / 2, period));
-        assert!(distrust.on_timer(period * 30, period));
+        assert!(!distrust.on_timer(period / 2, period, 1));
+        assert!(distrust.on_timer(period * 30, period, 1));
         assert_eq!([0, 4, 99].map(|peer| distrust.extend(period, peer)), [3, 5, 9].map(|factor| period * factor));
-        for _ in 0..20 {
-            distrust.on_timer(Duration::ZERO, period);
+        for _ in 0..10 {
+            distrust.on_timer(Duration::ZERO, period, 2);
         }
         assert_eq!(distrust.level(), 0);
         for _ in 0..20 {
-            distrust.on_timer(period, period);
+            distrust.on_timer(period, period, 1);
         }
         assert_eq!(distrust.level(), 8);
     }

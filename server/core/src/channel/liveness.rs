@@ -109,6 +109,11 @@ impl Liveness {
         self.last_received > 0 && now.since(self.received_at) <= span
     }
 
+    /// When the next heartbeat is due.
+    pub fn due(&self) -> Instant {
+        self.due
+    }
+
     /// Whether the next heartbeat is due.
     pub fn is_due(&self, now: Instant) -> bool {
         self.due <= now

@@ -84,6 +84,8 @@ pub struct Channels {
     wanted: BTreeMap<NodeName, BeatRate>,
     pace: Pace,
     next_beat: Option<Instant>,
+    /// Number of heartbeats between the last timer and the next.
+    timer_beats: u32,
     leases: Leases,
     /// Whether a dial has ended without any answer, not even a refusal.
     was_unanswered: bool,
@@ -121,6 +123,7 @@ impl Channels {
             wanted: BTreeMap::new(),
             pace: Pace::Small,
             next_beat: None,
+            timer_beats: 1,
             was_unanswered: false,
             leases: Leases::default(),
         }

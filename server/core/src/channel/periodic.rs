@@ -12,7 +12,7 @@ use super::{
     table::{Channel, ChannelId},
 };
 use crate::{
-    types::{BeatRate, Duration, Instant, Loss, NodeName},
+    types::{BeatRate, Duration, Instant, Loss, NodeName, Pace},
     wire::{Beat, Frame, Goodbye},
 };
 
@@ -20,11 +20,11 @@ use crate::{
 const DUPLICATE_GRACE: Duration = Duration::from_secs(1);
 
 impl Channels {
-    /// Does the periodic work. Called once per heartbeat.
-    pub fn on_timer(&mut self, now: Instant, out: Out<'_>) {
+    /// Does the periodic work, and sets the time of the next call. That is after one heartbeat, unless the node `may_rest` in a
+    /// large cluster: it then wakes only when a channel is due.
+    pub fn on_timer(&mut self, now: Instant, may_rest: bool, out: Out<'_>) {
         let late = self.next_beat.map_or(Duration::ZERO, |due| now.since(due));
-        self.next_beat = Some(now + self.heartbeat);
-        if self.distrust.on_timer(late, self.heartbeat) {
+        if self.distrust.on_timer(late, self.heartbeat, self.timer_beats) {
             out.push(Effect::Distrust { late, level: self.distrust.level() });
         }
         for id in self.table.ids() {
@@ -35,7 +35,20 @@ impl Channels {
         }
         self.close_duplicates(now, out);
         self.dial(now, out);
+        self.timer_beats = if may_rest && self.pace == Pace::Large { self.beats_until_due(now) } else { 1 };
+        self.next_beat = Some(now + self.heartbeat * self.timer_beats);
         self.arm_silence(now, out);
+    }
+
+    /// Returns the number of heartbeats between the last call of [`Self::on_timer`] and the next.
+    pub fn timer_beats(&self) -> u32 {
+        self.timer_beats
+    }
+
+    /// Returns the number of heartbeats after which a channel is overdue. Usually a new lease has been sent on it by then.
+    fn beats_until_due(&self, now: Instant) -> u32 {
+        let due = self.table.peers().map(|peer| peer.liveness.due().since(now)).min().unwrap_or_default();
+        1 + (due.min(self.full_period()).as_nanos() / self.heartbeat.as_nanos()) as u32
     }
 
     /// Sets whether this node needs its peers urgently. If so, all holds are short, and so are the pauses between
@@ -91,7 +104,7 @@ impl Channels {
 
     /// Arms a timer for the earliest silence timeout, if it expires before the next heartbeat.
     fn arm_silence(&self, now: Instant, out: Out<'_>) {
-        let next_beat = now + self.heartbeat;
+        let next_beat = self.next_beat.unwrap_or(now).max(now + self.heartbeat);
         let next =
             self.table.ids().iter().filter_map(|id| self.silence_deadline(id)).filter(|at| *at < next_beat).min();
         if let Some(at) = next {

@@ -441,10 +441,10 @@ impl Integration {
         }
     }
 
-    /// Called once per heartbeat. Checks from time to time for changes that result from time alone.
-    pub fn on_timer(&mut self, now: Now, out: Out<'_>) {
+    /// Called once per `beats` heartbeats. Checks from time to time for changes that result from time alone.
+    pub fn on_timer(&mut self, now: Now, beats: u32, out: Out<'_>) {
         self.arm_due_batch(now, out);
-        self.beats_since_check += 1;
+        self.beats_since_check += beats;
         if self.beats_since_check < CHECK_INTERVAL_BEATS && !self.urgent {
             return;
         }

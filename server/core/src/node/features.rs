@@ -47,7 +47,22 @@ impl Node {
         if used.contains(own) || self.integration.members().next().is_none() {
             return used;
         }
-        used | self.common_features(own)
+        used | self.known_view_features().map_or_else(|| self.common_features(own), |common| common.intersection(own))
+    }
+
+    /// Remembers the features of the view once all members have reported, so that no heartbeat looks at all of them.
+    pub(super) fn update_view_features(&mut self) {
+        if self.known_view_features().is_none()
+            && let (Some(view), _) = self.integration.view()
+            && view.members.iter().all(|member| self.profile_of(&member.identity.name).is_some())
+        {
+            self.view_features = Some((view.id.clone(), self.common_features(self.settings.profile.features)));
+        }
+    }
+
+    fn known_view_features(&self) -> Option<Features> {
+        let (id, features) = self.view_features.as_ref()?;
+        self.integration.view().0.filter(|view| view.id == *id).map(|_| *features)
     }
 
     /// Returns the members of the view, each with its ability to represent this cluster in a cluster of clusters.

@@ -55,7 +55,7 @@ use crate::{
     quorum::{self, Quorum, QuorumSummary},
     recovery::Recovery,
     settings::{Settings, SettingsError},
-    types::{Address, Duration, Epoch, Instant, Loss, Network, NodeName, Now, ViewId, ViewRecord},
+    types::{Address, Duration, Epoch, Features, Instant, Loss, Network, NodeName, Now, ViewId, ViewRecord},
     wire::{Goodbye, Refusal},
 };
 
@@ -95,6 +95,8 @@ pub struct Node {
     network_monitor: NetworkMonitor,
     /// The epoch and the view of the last published grant; none without quorum.
     granted: Option<(Epoch, ViewId)>,
+    /// A view, and the features that all its members support.
+    view_features: Option<(ViewId, Features)>,
     started_at: Instant,
     last_event_at: Instant,
     session_timers_run: bool,
@@ -164,6 +166,7 @@ impl Node {
             names_epoch: Epoch::default(),
             network_monitor: NetworkMonitor::default(),
             granted: None,
+            view_features: None,
             started_at: Instant::ZERO,
             last_event_at: Instant::ZERO,
             session_timers_run: false,
@@ -226,7 +229,7 @@ impl Node {
     fn on_timer(&mut self, now: Now, timer: Timer, out: &mut Vec<Effect>) {
         match timer {
             Timer::Heartbeat => {
-                out.push(Effect::Arm { timer: Timer::Heartbeat, at: now.at + self.settings.heartbeat });
+                self.update_view_features();
                 let future_voters = self.quorum.future_voters();
                 self.quorum.set_log_replicated(
                     future_voters.is_some_and(|future_voters| self.coordination.is_acked_by(&future_voters)),
@@ -240,13 +243,17 @@ impl Node {
                 // The layers above must not act for a grant that has just ended.
                 self.propagate_grant(now, out);
                 self.update_urgency(now);
-                self.channel(|channels, out| channels.on_timer(now.at, out));
+                // Votes and the rights of services need every heartbeat.
+                let may_rest = !self.quorum.is_voter() && !self.recovery.has_units();
+                self.channel(|channels, out| channels.on_timer(now.at, may_rest, out));
+                let beats = self.channels.timer_beats();
+                out.push(Effect::Arm { timer: Timer::Heartbeat, at: now.at + self.settings.heartbeat * beats });
                 let distrust = self.channels.distrust_level();
                 self.link(|links, out| links.on_timer(now.at, distrust + 1, out));
                 if self.channels.is_greeting(now.at) {
                     self.integration.on_slow_greeting();
                 }
-                self.integration(|integration, out| integration.on_timer(now, out));
+                self.integration(|integration, out| integration.on_timer(now, beats, out));
                 // A grant for a minority can get into the log while the majority continues with its state (S2). So
                 // only a stable view with a valid lease counts as settled.
                 let settled = self.is_settled() && self.quorum.granted(now).is_some();

@@ -145,7 +145,7 @@ impl Quorum {
 
     /// Returns `Minority` if the view lacks a majority of the known voters, and otherwise `Pending`.
     pub(super) fn check_voter_majority(&self, view: &ViewRecord) -> NoQuorumReason {
-        let member_ids: BTreeSet<_> = view.members.iter().map(|member| member.identity.id).collect();
+        let is_member = |id: &_| view.members.iter().any(|member| member.identity.id == *id);
         // The voters in force: two sets during a change, as far as this node keeps the log. Voters reported by others
         // may be newer.
         let in_force = if self.suffrage == Suffrage::NonVoter { Vec::new() } else { self.state.all_voters() };
@@ -153,12 +153,12 @@ impl Quorum {
         configs.extend(
             (!self.known_voters.list.is_empty()).then(|| self.known_voters.list.iter().map(|voter| voter.id).collect()),
         );
-        if configs.is_empty() || has_majority(&configs, |id| member_ids.contains(id)) {
+        if configs.is_empty() || has_majority(&configs, is_member) {
             return NoQuorumReason::Pending;
         }
-        let missing = in_force.iter().chain(&self.known_voters.list).filter(|voter| !member_ids.contains(&voter.id));
+        let missing = in_force.iter().chain(&self.known_voters.list).filter(|voter| !is_member(&voter.id));
         let missing: BTreeSet<NodeName> = missing.map(|voter| voter.name.clone()).collect();
-        let is_replaced = |voter: &&Voter| view.member(&voter.name).is_some() && !member_ids.contains(&voter.id);
+        let is_replaced = |voter: &&Voter| view.member(&voter.name).is_some() && !is_member(&voter.id);
         let replaced = in_force.iter().chain(&self.known_voters.list).filter(is_replaced);
         let replaced: BTreeSet<_> = replaced.map(|voter| voter.id).collect();
         let for_good = !has_majority(&configs, |id| !replaced.contains(id));

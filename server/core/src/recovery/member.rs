@@ -176,6 +176,10 @@ impl Member {
         self.primary.as_ref().map(|(epoch, _)| (*epoch, self.stage))
     }
 
+    pub fn has_units(&self) -> bool {
+        !self.units.is_empty()
+    }
+
     pub fn units(&self) -> Vec<UnitReport> {
         let mut reports: Vec<_> =
             self.units.iter().map(|(slot, unit)| unit.report(slot, self.claims.token(slot))).collect();

@@ -505,6 +505,12 @@ impl Recovery {
         self.member.units()
     }
 
+    /// Whether this node has any unit.
+    #[must_use]
+    pub fn has_units(&self) -> bool {
+        self.member.has_units()
+    }
+
     /// The status of recovery, if this node is the primary.
     #[must_use]
     pub fn status(&self, now: Instant) -> Option<RecoveryStatus> {
