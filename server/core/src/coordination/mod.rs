@@ -214,7 +214,7 @@ impl Coordination {
 
     /// Handles the request of a caller.
     pub fn submit(&mut self, now: Instant, caller_id: u64, request: Request, until: WaitUntil, out: Out<'_>) {
-        if self.requests.len() >= self.limits.requests {
+        if !self.requests.has_room_for(&request.act, &self.limits) {
             let outcome = Err(Denial::Limit { what: LimitKind::Requests, limit: self.limits.requests as u64 });
             let answer = Answer { epoch: self.promised, revision: self.committed(), outcome };
             return out.push(requests::last_reply(caller_id, Reply::Answer(answer)));

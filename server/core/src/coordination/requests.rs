@@ -20,6 +20,7 @@ use super::{
     state::{BarrierStep, StateChange, StateEvent},
 };
 use crate::{
+    settings::Limits,
     types::{Epoch, Path, Revision, SessionId},
     wire::{Act, Answer, Denial, Done, Entrance, Request},
 };
@@ -43,6 +44,8 @@ pub struct PendingRequests {
     waits: BTreeMap<WaitKey, BTreeMap<u64, Wait>>,
     /// Location of each open request and each wait, by the id of its caller.
     locations: BTreeMap<u64, Location>,
+    /// Number of callers that wait for the end of a session.
+    session_waits: usize,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -92,6 +95,13 @@ impl PendingRequests {
     /// Returns the number of waiting callers.
     pub fn len(&self) -> usize {
         self.locations.len()
+    }
+
+    /// Returns whether a further request fits. Each session may have a caller that waits for its end, and no number of waiting
+    /// callers keeps a session from being renewed or from releasing what it holds (L5).
+    pub fn has_room_for(&self, act: &Act, limits: &Limits) -> bool {
+        let is_within_limit = act.only_keeps_or_releases() || self.len() - self.session_waits < limits.requests;
+        is_within_limit && self.len() < limits.requests + 2 * limits.sessions
     }
 
     /// Queues the request of a caller.
@@ -167,6 +177,7 @@ impl PendingRequests {
                 out.push(last_reply(pending.caller_id, Reply::Answer(answer.clone())));
             }
         }
+        self.session_waits = 0;
         for (_, waits) in core::mem::take(&mut self.waits) {
             for caller_id in waits.into_keys() {
                 self.locations.remove(&caller_id);
@@ -218,13 +229,15 @@ impl PendingRequests {
     }
 
     fn add_wait(&mut self, key: WaitKey, caller_id: u64, wait: Wait) {
+        self.session_waits += usize::from(matches!(key, WaitKey::Session(_)));
         self.locations.insert(caller_id, Location::Waiting(key.clone()));
         self.waits.entry(key).or_default().insert(caller_id, wait);
     }
 
     fn remove_wait(&mut self, key: &WaitKey, caller_id: u64) {
         if let Some(waits) = self.waits.get_mut(key) {
-            waits.remove(&caller_id);
+            let was_waiting = waits.remove(&caller_id).is_some();
+            self.session_waits -= usize::from(was_waiting && matches!(key, WaitKey::Session(_)));
             if waits.is_empty() {
                 self.waits.remove(key);
             }

@@ -2,7 +2,7 @@
 
 use alloc::{collections::VecDeque, format, vec, vec::Vec};
 
-use super::{Coordination, Effect, LeaderConfig, Record, State, WaitUntil, snapshot::MAX_CHUNK_BYTES};
+use super::{Coordination, Effect, LeaderConfig, Record, Reply, State, WaitUntil, snapshot::MAX_CHUNK_BYTES};
 use crate::{
     settings::Settings,
     types::{Boot, Duration, Epoch, Grant, Identity, Incarnation, Instant, NodeId, NodeName, Secret, ViewId},
@@ -141,4 +141,29 @@ fn s2_member_that_falls_behind_the_log_gets_the_state() {
     (0..70_000).for_each(|_| pair.submit(Act::Sync));
     pair.open(SESSIONS);
     pair.expect_sessions(SESSIONS + 1);
+}
+
+#[test]
+fn l5_waiting_callers_keep_no_session_from_being_renewed() {
+    let mut pair = Pair::new();
+    pair.members[0].limits.requests = 10;
+    let sessions: Vec<_> = pair.state(0).unwrap().sessions_from(&<_>::default()).map(|session| session.id).collect();
+    let mut caller_id = 0;
+    let mut is_refused = |session, act, until| {
+        caller_id += 1;
+        let request = Request { session: Some((session, Secret([7; 16]))), id: None, act, permission: None };
+        pair.effects.clear();
+        pair.step(0, |member, now, out| member.submit(now, caller_id, request, until, out));
+        let is_refusal = |reply: &Reply| matches!(reply, Reply::Answer(answer) if answer.outcome.is_err());
+        pair.effects.iter().any(|(_, effect)| matches!(effect, Effect::Reply { reply, .. } if is_refusal(reply)))
+    };
+    assert!(sessions[..100].iter().all(|session| !is_refused(*session, Act::Renew, WaitUntil::Lost)));
+    assert!(!is_refused(sessions[0], Act::Sync, WaitUntil::Answer));
+
+    for caller_id in 1000..1010 {
+        let request = Request { session: None, id: None, act: Act::Sync, permission: None };
+        pair.members[0].requests.push(caller_id, request, WaitUntil::Answer);
+    }
+    let Coordination { requests, limits, .. } = &pair.members[0];
+    assert_eq!([Act::Sync, Act::Renew].map(|act| requests.has_room_for(&act, limits)), [false, true]);
 }

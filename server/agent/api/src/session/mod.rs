@@ -7,9 +7,9 @@ use std::{sync::Arc, time::Duration};
 use futures_util::{future::OptionFuture, stream::try_unfold};
 use quorate_agent_runtime::driver::{NodeReader, PendingCall};
 use quorate_core::{
-    coordination::{Reply, state},
+    coordination::{Reply, WaitUntil, state},
     types::{Secret, SessionId},
-    wire::{Act, Denial, Done},
+    wire::{self, Act, Denial, Done},
 };
 use quorate_proto::v1::{
     CloseSessionRequest, CloseSessionResponse, EndSessionRequest, EndSessionResponse, GetSessionRequest,
@@ -59,10 +59,15 @@ async fn open(
     })
 }
 
-/// Renews a session. The returned call reports the end of the session.
-async fn renew(caller: &Caller, proof: SessionProof) -> Result<(PendingCall, KeepAliveResponse), ApiError> {
+/// Renews a session. With [`WaitUntil::Lost`], the returned call reports the end of the session.
+async fn renew(
+    caller: &Caller,
+    proof: SessionProof,
+    until: WaitUntil,
+) -> Result<(PendingCall, KeepAliveResponse), ApiError> {
     loop {
-        let mut call = caller.begin_call(Some(proof), None, Act::Renew).await?;
+        let request = wire::Request { session: Some(proof), id: None, act: Act::Renew, permission: None };
+        let mut call = caller.handle.coordinate(request, until).await?;
         let reply = tokio::select! {
             biased;
             reply = with_deadline(COORDINATION_TIMEOUT, next_result(&mut call)) => reply,
@@ -96,22 +101,28 @@ async fn until_cut_off(caller: &Caller) {
 async fn next_keep_alive(
     caller: &Caller,
     requests: &mut Streaming<KeepAliveRequest>,
-    last: &mut Option<PendingCall>,
+    watched: &mut Option<(SessionProof, PendingCall)>,
 ) -> Result<Option<KeepAliveResponse>, Status> {
     let keep_alive = loop {
         tokio::select! {
             keep_alive = requests.message() => break keep_alive?,
-            Some(reply) = OptionFuture::from(last.as_mut().map(PendingCall::next)) => match reply {
+            Some(reply) = OptionFuture::from(watched.as_mut().map(|(_, call)| call.next())) => match reply {
                 Some(Reply::Lost(_)) => return Err(ApiError::Denied(Denial::SessionEnded).into()),
                 // This agent has missed the session's fate. The next keepalive will show it.
-                _ => *last = None,
+                _ => *watched = None,
             },
             () = caller.stopping.cancelled() => return Err(ApiError::Stopping.into()),
         }
     };
     let Some(keep_alive) = keep_alive else { return Ok(None) };
-    let (call, response) = renew(caller, caller.session_proof(&keep_alive.session)?).await?;
-    *last = Some(call);
+    let proof = caller.session_proof(&keep_alive.session)?;
+    let is_watched = watched.as_ref().is_some_and(|(session, _)| *session == proof);
+    // The box keeps an idle stream small.
+    let (call, response) =
+        Box::pin(renew(caller, proof, if is_watched { WaitUntil::Answer } else { WaitUntil::Lost })).await?;
+    if !is_watched {
+        *watched = Some((proof, call));
+    }
     Ok(Some(response))
 }
 
@@ -136,10 +147,11 @@ impl SessionService for Handlers {
 
     async fn keep_alive(&self, request: Request<Streaming<KeepAliveRequest>>) -> RpcResult<Self::KeepAliveStream> {
         let caller = Caller::of(&request)?;
-        let responses = try_unfold((caller, request.into_inner(), None), async |(caller, mut requests, mut last)| {
-            let response = next_keep_alive(&caller, &mut requests, &mut last).await?;
-            Ok(response.map(|response| (response, (caller, requests, last))))
-        });
+        let responses =
+            try_unfold((caller, request.into_inner(), None), async |(caller, mut requests, mut watched)| {
+                let response = next_keep_alive(&caller, &mut requests, &mut watched).await?;
+                Ok(response.map(|response| (response, (caller, requests, watched))))
+            });
         Ok(Response::new(Box::pin(responses)))
     }
 

@@ -28,14 +28,14 @@ pub struct CommitPosition {
     pub is_serving: bool,
 }
 
-/// Channel for the replies to a caller.
-pub(super) type ReplySender = mpsc::Sender<Reply>;
+/// Channel for the replies to a caller. They are boxed, since each channel allocates room for 32 messages.
+pub(super) type ReplySender = mpsc::Sender<Box<Reply>>;
 
 /// A pending request. Dropping it stops the wait, but the request may still be executed.
 #[derive(Debug)]
 pub struct PendingCall {
     request_id: u64,
-    replies: mpsc::Receiver<Reply>,
+    replies: mpsc::Receiver<Box<Reply>>,
     cancellations: mpsc::UnboundedSender<u64>,
 }
 
@@ -47,7 +47,7 @@ impl PendingCall {
 
     /// Returns the next reply; none after the last, and when the agent stops.
     pub async fn next(&mut self) -> Option<Reply> {
-        self.replies.recv().await
+        self.replies.recv().await.map(|reply| *reply)
     }
 }
 

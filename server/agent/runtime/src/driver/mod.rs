@@ -491,7 +491,7 @@ impl<T: Connections> Driver<T> {
             Effect::CoordinationReply { caller_id, reply, last } => {
                 // The channel has room for all replies that a request can have.
                 if let Some(replies) = self.coordination_calls.get(&caller_id) {
-                    let _ = replies.try_send(reply);
+                    let _ = replies.try_send(Box::new(reply));
                 }
                 if last {
                     self.coordination_calls.remove(&caller_id);
