@@ -5,7 +5,7 @@ use std::{path::PathBuf, time::Duration};
 use anyhow::ensure;
 use clap::{Parser, ValueEnum};
 
-use crate::clients::Language;
+use crate::{clients::Language, limits::Limit};
 
 /// Maximum number of members in one network of a `Lab`.
 const MAX_MEMBERS: usize = 200;
@@ -30,6 +30,12 @@ pub(crate) struct Args {
     /// Languages of the part "clients", separated by commas [default: all].
     #[arg(long, value_delimiter = ',')]
     languages: Vec<Language>,
+    /// Limits of the part "limits", separated by commas [default: all].
+    #[arg(long, value_delimiter = ',')]
+    limits: Vec<Limit>,
+    /// Percentage of each limit that is tried [default: 200; with --quick: 10].
+    #[arg(long)]
+    limit_percent: Option<usize>,
     /// Leaves Corosync, Serf, etcd, ZooKeeper, keepalived and Pacemaker out.
     #[arg(long)]
     no_peers: bool,
@@ -65,6 +71,8 @@ pub(crate) enum Part {
     Stability,
     /// Ten times the values, watchers, sessions and services.
     Growth,
+    /// Twice what each limit allows.
+    Limits,
     /// Services whose node is killed.
     Recovery,
     /// Services whose site is lost.
@@ -98,6 +106,9 @@ pub(crate) struct Plan {
     pub(crate) languages: Vec<Language>,
     /// Numbers of durable values whose cost is measured.
     pub(crate) value_counts: Vec<usize>,
+    /// The limits that are tried, and the percentage of each.
+    pub(crate) limits: Vec<Limit>,
+    pub(crate) limit_percent: usize,
     /// The parts that are measured.
     pub(crate) parts: Vec<Part>,
 }
@@ -128,6 +139,8 @@ impl Args {
             idle_window: seconds(if quick { 3 } else { 15 }),
             languages: if self.languages.is_empty() { Language::value_variants().to_vec() } else { self.languages },
             value_counts: if quick { vec![10_000, 100_000] } else { vec![100_000, 1_000_000] },
+            limits: if self.limits.is_empty() { Limit::value_variants().to_vec() } else { self.limits },
+            limit_percent: self.limit_percent.unwrap_or(if quick { 10 } else { 200 }),
             parts: if self.only.is_empty() { usual_parts.collect() } else { self.only },
         })
     }

@@ -13,6 +13,7 @@
 //!   args --> coordination: latencies of clients, with a report of its own
 //!   args --> failover: an address that moves, with a report of its own
 //!   args --> growth: ten times the values, watchers, sessions and services, with a report of its own
+//!   args --> limits: twice what each limit allows, with a report of its own
 //!   args --> recovery: services whose node is killed, with a report of its own
 //!   args --> sites: services whose site is lost, with a report of its own
 //! ```
@@ -29,6 +30,7 @@ mod failover;
 mod figures;
 mod growth;
 mod idle;
+mod limits;
 mod machine;
 mod measure;
 mod member_counts;
@@ -85,6 +87,7 @@ fn main() -> anyhow::Result<()> {
                 Part::Failover => failover::measure(&plan, &machine).await,
                 Part::Stability => failover::stability::measure(&plan, &machine).await,
                 Part::Growth => growth::measure(&plan, &machine).await,
+                Part::Limits => limits::measure(&plan, &machine).await,
                 Part::Recovery => recovery::measure(&plan, &machine).await,
                 Part::Sites => sites::measure(&plan, &machine).await,
             }
