@@ -25,7 +25,7 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Keys of a step that the runner handles itself, and does not send to the program.
-const RUNNER_KEYS: [&str; 8] = ["on", "do", "expect", "fails", "save", "begin", "until", "endpoints"];
+const RUNNER_KEYS: [&str; 9] = ["on", "do", "expect", "fails", "save", "begin", "until", "times", "endpoints"];
 /// An address without a listener.
 const DEAD_ADDRESS: &str = "127.0.0.1:1";
 
@@ -149,6 +149,9 @@ impl Runner<'_> {
 
     /// Runs a step that a program executes.
     async fn run_on_program(&mut self, step: &Step) -> Result<()> {
+        if let Some(times) = step.0.get("times").and_then(Value::as_u64) {
+            return self.run_at_once(step, times).await;
+        }
         let deadline = step.0.contains_key("until").then(|| Instant::now() + RETRY_TIMEOUT);
         loop {
             let receiver = self.send(step).await?;
@@ -161,6 +164,18 @@ impl Runner<'_> {
                 outcome => return outcome,
             }
         }
+    }
+
+    /// Sends a step many times without waiting, and then checks each response.
+    async fn run_at_once(&mut self, step: &Step, times: u64) -> Result<()> {
+        let mut receivers = Vec::new();
+        for _ in 0..times {
+            receivers.push(self.send(step).await?);
+        }
+        for receiver in receivers {
+            self.check(step, receive(receiver).await?)?;
+        }
+        Ok(())
     }
 
     async fn send(&self, step: &Step) -> Result<oneshot::Receiver<Fields>> {
