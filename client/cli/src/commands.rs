@@ -53,10 +53,14 @@ mod voters;
 use quorate::WatchStatus;
 
 use crate::app::App;
-use crate::args::{AgentArgs, Cli, Command};
+use crate::args::values::ValueAction;
+use crate::args::{AgentArgs, Cli, Command, GlobalArgs};
 use crate::failure::Failure;
 use crate::formatting::{escape, short_duration};
 use crate::output::{Output, Paint, Tone};
+
+/// Default time for the deletion of a range, which the cluster counts first.
+const RANGE_DELETION_TIMEOUT: std::time::Duration = std::time::Duration::from_mins(2);
 
 /// Runs the command that the command line selects.
 pub async fn run(cli: Cli) -> Result<(), Failure> {
@@ -78,6 +82,10 @@ pub async fn run(cli: Cli) -> Result<(), Failure> {
         | Command::Leave(_)
         | Command::Form
         | Command::ForceNewCluster(_) => App::without_warnings(&cli.global)?,
+        Command::Value(ValueAction::Delete(ref args)) if args.prefix || args.all => App::new(&GlobalArgs {
+            timeout: cli.global.timeout.or(Some(RANGE_DELETION_TIMEOUT)),
+            ..cli.global.clone()
+        })?,
         _ => App::new(&cli.global)?,
     };
     // The other commands print user data, which the rewriting of hints must not alter.

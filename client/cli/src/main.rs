@@ -34,6 +34,7 @@ mod job;
 mod json;
 mod keyboard;
 mod output;
+mod progress;
 mod risk;
 mod rules;
 mod service_status;

@@ -2332,7 +2332,7 @@ pub struct LeaderAnswer {
     /// The response.
     #[prost(
         oneof = "leader_answer::Kind",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 20, 21"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 23, 20, 21"
     )]
     pub kind: ::core::option::Option<leader_answer::Kind>,
 }
@@ -2371,6 +2371,9 @@ pub mod leader_answer {
         /// The request was allowed by older access rules than this revision. Nothing was done.
         #[prost(uint64, tag = "10")]
         Outdated(u64),
+        /// The values of a large deletion are still being counted. Nothing was changed.
+        #[prost(bool, tag = "23")]
+        Counting(bool),
         /// The answer about admission.
         #[prost(message, tag = "20")]
         Admission(super::AdmissionAnswer),
@@ -3110,6 +3113,9 @@ pub struct ValuesChange {
     /// True if an earlier attempt got no response, and so may still arrive.
     #[prost(bool, tag = "10")]
     pub retry: bool,
+    /// The leader's count of `delete_range`, if that is large. Needs the feature `large-deletions`.
+    #[prost(message, optional, tag = "11")]
+    pub tally: ::core::option::Option<RangeTally>,
 }
 impl ::prost::Name for ValuesChange {
     const NAME: &'static str = "ValuesChange";
@@ -3119,6 +3125,49 @@ impl ::prost::Name for ValuesChange {
     }
     fn type_url() -> ::prost::alloc::string::String {
         "/quorate.store.v1.ValuesChange".into()
+    }
+}
+/// The amount of values in a range, at one revision.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct RangeTally {
+    /// The revision.
+    #[prost(uint64, tag = "1")]
+    pub revision: u64,
+    /// The amounts by account.
+    #[prost(message, repeated, tag = "2")]
+    pub accounts: ::prost::alloc::vec::Vec<AccountTally>,
+}
+impl ::prost::Name for RangeTally {
+    const NAME: &'static str = "RangeTally";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.RangeTally".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.RangeTally".into()
+    }
+}
+/// The values that one account wrote last.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AccountTally {
+    /// Name of the account, or empty.
+    #[prost(bytes = "vec", tag = "1")]
+    pub account: ::prost::alloc::vec::Vec<u8>,
+    /// Number of values.
+    #[prost(uint64, tag = "2")]
+    pub count: u64,
+    /// Bytes of their paths and contents.
+    #[prost(uint64, tag = "3")]
+    pub bytes: u64,
+}
+impl ::prost::Name for AccountTally {
+    const NAME: &'static str = "AccountTally";
+    const PACKAGE: &'static str = "quorate.store.v1";
+    fn full_name() -> ::prost::alloc::string::String {
+        "quorate.store.v1.AccountTally".into()
+    }
+    fn type_url() -> ::prost::alloc::string::String {
+        "/quorate.store.v1.AccountTally".into()
     }
 }
 /// A range of paths.

@@ -14103,9 +14103,10 @@ pub mod value_service_client {
             self.inner.unary(req, path, codec).await
         }
         /// Deletes all values of a prefix or a range, however many, in one revision. The caller must be allowed to change
-        /// every path with the prefix. Blocks and can be retried like PutValue.
+        /// every path with the prefix. Blocks and can be retried like PutValue. A large range is counted first, which can take
+        /// some seconds. Other changes do not wait for that.
         ///
-        /// Errors: those of PutValue.
+        /// Errors: those of PutValue; CLUSTER_STATE with the state "counting" if the deadline ends before the count.
         pub async fn delete_values(
             &mut self,
             request: impl tonic::IntoRequest<super::DeleteValuesRequest>,
@@ -14395,9 +14396,10 @@ pub mod value_service_server {
             tonic::Status,
         >;
         /// Deletes all values of a prefix or a range, however many, in one revision. The caller must be allowed to change
-        /// every path with the prefix. Blocks and can be retried like PutValue.
+        /// every path with the prefix. Blocks and can be retried like PutValue. A large range is counted first, which can take
+        /// some seconds. Other changes do not wait for that.
         ///
-        /// Errors: those of PutValue.
+        /// Errors: those of PutValue; CLUSTER_STATE with the state "counting" if the deadline ends before the count.
         async fn delete_values(
             &self,
             request: tonic::Request<super::DeleteValuesRequest>,

@@ -30,6 +30,8 @@ pub enum Obstacle {
     NoQuorum,
     /// The receiver has too many requests, or is not ready.
     Busy,
+    /// The leader is still counting the values of a large deletion.
+    Counting,
     /// This agent is stopping.
     Stopping,
 }

@@ -3,22 +3,31 @@
 use std::{collections::BTreeSet, io};
 
 use quorate_core::values::{Row, StorageError, Table, Tables, TablesMut};
-use redb::{Key, ReadTransaction, ReadableTable, TableDefinition, TableError, WriteTransaction};
+use redb::{
+    Key, ReadTransaction, ReadableTable, ReadableTableMetadata, TableDefinition, TableError, TableHandle,
+    WriteTransaction,
+};
 
 pub type Result<T> = std::result::Result<T, StorageError>;
 
 /// Bytes after which no further row is read ahead.
 const READ_AHEAD_BYTES: usize = 256 * 1024;
 
+/// Rows of a cleared table that are removed in one step. A larger table is *discarded*: it gets another name, and is emptied later (L4).
+const CLEARED_ROWS_PER_STEP: u64 = 256;
+/// Prefix of the names of discarded tables, which are `PREFIX NUMBER NAME`.
+const DISCARDED: &str = "discarded";
+
 /// Bytes of memory that a recorded key takes beside its content.
 const KEY_OVERHEAD_BYTES: usize = 80;
-pub const ALL_TABLES: [Table; 16] = [
+pub const ALL_TABLES: [Table; 17] = [
     Table::Meta,
     Table::Values,
     Table::Chunks,
     Table::Leases,
     Table::Changes,
     Table::Versions,
+    Table::Rewritten,
     Table::Requests,
     Table::StagedValues,
     Table::StagedChunks,
@@ -95,6 +104,7 @@ trait KeyType: Key + Sized + 'static {
             Table::Leases => "leases",
             Table::Changes => "changes",
             Table::Versions => "versions",
+            Table::Rewritten => "rewritten",
             Table::Requests => "requests",
             Table::StagedValues => "staged",
             Table::StagedChunks => "staged-chunks",
@@ -209,6 +219,16 @@ macro_rules! readable {
 
 readable!(ReadTables, WriteTables);
 
+impl ReadTables {
+    /// Returns the name of a discarded table, and the table that it was.
+    pub fn first_discarded(&self) -> Result<Option<(String, Table)>> {
+        let mut handles = self.0.list_tables().map_err(storage_error)?;
+        let Some(handle) = handles.find(|handle| handle.name().starts_with(DISCARDED)) else { return Ok(None) };
+        let was = |table: &Table| handle.name().split(' ').nth(2) == Some(<&[u8]>::definition(*table).name());
+        Ok(ALL_TABLES.into_iter().find(was).map(|table| (handle.name().to_owned(), table)))
+    }
+}
+
 impl WriteTables {
     /// Begins a transaction that does not wait for the disk.
     pub fn begin(database: &redb::Database) -> Result<Self> {
@@ -223,6 +243,28 @@ impl WriteTables {
         // This commits in two phases, so a damaged page cannot pass for a torn write.
         self.0.set_quick_repair(true);
         self.0.commit().map_err(storage_error)
+    }
+
+    /// Removes some rows of a discarded table, and at last the table itself.
+    pub fn shrink_discarded(&self, name: &str, was: Table) -> Result<()> {
+        typed!(was, {
+            let mut table = self.0.open_table(TableDefinition::<K, &[u8]>::new(name)).map_err(storage_error)?;
+            if table.len().map_err(storage_error)? <= CLEARED_ROWS_PER_STEP {
+                return self.0.delete_table(table).map(drop).map_err(storage_error);
+            }
+            (0..CLEARED_ROWS_PER_STEP).try_for_each(|_| table.pop_first().map(drop).map_err(storage_error))
+        })
+    }
+
+    fn discard<K: KeyType>(&self, table: Table) -> Result<()> {
+        let definition = K::definition(table);
+        if self.open::<K>(table)?.len().map_err(storage_error)? <= CLEARED_ROWS_PER_STEP {
+            return self.0.delete_table(definition).map(drop).map_err(storage_error);
+        }
+        let handles = self.0.list_tables().map_err(storage_error)?;
+        let last = handles.filter_map(|handle| handle.name().split(' ').nth(1)?.parse::<u64>().ok()).max();
+        let name = format!("{DISCARDED} {} {}", last.unwrap_or(0) + 1, definition.name());
+        self.0.rename_table(definition, TableDefinition::<K, &[u8]>::new(&name)).map_err(storage_error)
     }
 
     /// Makes a table, unless it exists.
@@ -252,7 +294,7 @@ impl TablesMut for WriteTables {
 
     fn clear(&mut self, table: Table) -> Result<()> {
         self.1 = None;
-        typed!(table, self.0.delete_table(K::definition(table)).map(drop).map_err(storage_error))
+        typed!(table, self.discard::<K>(table))
     }
 
     fn rename(&mut self, from: Table, to: Table) -> Result<()> {

@@ -4,7 +4,9 @@ use std::{fmt, io, sync::Arc};
 
 use quorate_core::{
     types::Path,
-    values::{ChangesSince, Export, Page, Query, Reader, RevisionUnavailable, StorageError, Value, etcd},
+    values::{
+        ChangesSince, Export, Page, PathRange, Query, Reader, RevisionUnavailable, StorageError, Tally, Value, etcd,
+    },
 };
 use redb::Database;
 
@@ -46,6 +48,11 @@ impl View {
     /// Reads a page.
     pub fn page(&self, query: &Query) -> io::Result<Result<Page, RevisionUnavailable>> {
         self.store.record_failure(Reader::new(&self.tables).and_then(|reader| reader.page(query)))
+    }
+
+    /// Counts a range before its deletion; none if it is small enough to be deleted at once.
+    pub fn tally(&self, range: &PathRange) -> io::Result<Option<Tally>> {
+        self.store.record_failure(Reader::new(&self.tables).and_then(|reader| reader.tally(range)))
     }
 
     pub(crate) fn since(&self, revision: u64, bytes: usize) -> io::Result<ChangesSince> {

@@ -39,6 +39,7 @@ async fn g1_five_nodes_upgrade_and_downgrade_under_load() {
         "--disable-feature=member-cursors",
         "--disable-feature=barrier-results",
         "--disable-feature=large-clusters",
+        "--disable-feature=large-deletions",
     ];
     let mut sites = Sites::form_with_program(&sizes, &old, &flags).await;
     let (fixture, shop, client) = (ServiceFixture::default(), TicketService::default(), client(sites.site("berlin")));

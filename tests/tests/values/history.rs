@@ -43,6 +43,28 @@ async fn d7_list_and_watch_survive_bulk_deletion_at_any_node() {
 }
 
 #[tokio::test]
+async fn d10_large_deletion_is_exact_and_survives_a_restart_of_all_agents() {
+    let mut cluster = plan(3).start_with_quorum().await;
+    // Long paths make the deletion too large for the history.
+    let path = |number: u32| format!("a/{}{number:04}", "x/".repeat(100));
+    for block in 0..50 {
+        put_all(&client(&cluster), (0..100).map(|index| path(block * 100 + index)), &[1; 900]).await;
+    }
+    let mut stream = stub(&cluster, "n2").watch_values(watch(&path(7))).await.unwrap().into_inner();
+    next_batch(&mut stream).await;
+    let range = quorate::ValueRange::prefix("a/");
+    assert_eq!(client(&cluster).delete_values(&range, Vec::new()).await.unwrap().deleted, 5000);
+    let snapshot = next_batch(&mut stream).await;
+    assert!(matches!(&snapshot[0].message, Some(Message::Snapshot(page)) if page.first && page.values.is_empty()));
+    put_all(&client(&cluster), [path(4999)], b"new").await;
+    restart_all(&mut cluster).await;
+    for node in ["n1", "n2", "n3"] {
+        let count = stub(&cluster, node).count_values(v1::CountValuesRequest::default()).await;
+        assert_eq!(count.unwrap().get_ref().count, 1);
+    }
+}
+
+#[tokio::test]
 async fn d7_list_does_not_continue_in_a_new_cluster_of_the_same_name() {
     let mut cluster = plan(1).start_with_quorum().await;
     put_all(&client(&cluster), ["a", "b"], b"old").await;

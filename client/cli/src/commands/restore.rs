@@ -6,9 +6,10 @@ use std::io::{self, Read};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
-use futures_util::{Stream, stream};
-use quorate::{Client, v1};
+use futures_util::{Stream, StreamExt, stream};
+use quorate::v1;
 use quorate_backup::Error as FormatError;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::task::spawn_blocking;
@@ -18,9 +19,9 @@ use crate::args::RestoreArgs;
 use crate::confirm::confirm;
 use crate::failure::Failure;
 use crate::files::{self, unusable};
-use crate::json;
 use crate::risk::{self, Risk};
 use crate::text::{backup as text, history};
+use crate::{json, progress};
 
 /// Maximum size of a backup file, in bytes.
 const MAX_BACKUP_BYTES: u64 = 3 * 1024 * 1024 * 1024;
@@ -32,7 +33,7 @@ pub async fn run(mut app: App, args: RestoreArgs) -> Result<(), Failure> {
     let verification = quorate_backup::verify(&*file);
     // The agent's check takes precedence: the agent may know a later format, and its refusal has a machine-readable
     // reason.
-    let mut response = send(&app.client, &file, &args, true).await?;
+    let mut response = send(&app, &file, &args, true).await?;
     let mut risks = match verification {
         Ok(_) | Err(FormatError::Newer { .. }) => super::backup::risks(verification.as_ref(), &args.gaps),
         Err(error @ FormatError::Damaged(_)) => return Err(unusable(&args.file, error)),
@@ -61,7 +62,7 @@ pub async fn run(mut app: App, args: RestoreArgs) -> Result<(), Failure> {
     }
     if !args.dry_run {
         confirm(&history::restore_prompt(&response), args.yes)?;
-        response = send(&app.client, &file, &args, false).await?;
+        response = send(&app, &file, &args, false).await?;
     }
     app.report_with(&json::RestoreOutput::new(&response, !args.dry_run), |_| {
         history::restore_result(&response, !args.dry_run)
@@ -82,16 +83,20 @@ fn open(path: &Path) -> io::Result<File> {
     Ok(file)
 }
 
-async fn send(
-    client: &Client,
-    file: &Arc<File>,
-    args: &RestoreArgs,
-    dry_run: bool,
-) -> Result<v1::RestoreResponse, Failure> {
+async fn send(app: &App, file: &Arc<File>, args: &RestoreArgs, dry_run: bool) -> Result<v1::RestoreResponse, Failure> {
     let (errors, mut error) = unbounded_channel();
-    let chunks = || chunks(Arc::clone(file), errors.clone());
+    let (sent, total) = (Arc::new(AtomicU64::new(0)), file.metadata()?.len());
+    let chunks = || {
+        let sent = Arc::clone(&sent);
+        sent.store(0, Ordering::Relaxed);
+        chunks(Arc::clone(file), errors.clone())
+            .inspect(move |chunk| _ = sent.fetch_add(chunk.len() as u64, Ordering::Relaxed))
+    };
+    let verb = if dry_run { "checked" } else { "sent" };
+    let line = || format!("{} of {} MiB {verb}", sent.load(Ordering::Relaxed) >> 20, total >> 20);
+    let restore = app.client.restore_from(chunks, args.from_cluster.as_deref(), dry_run);
     tokio::select! {
-        response = client.restore_from(chunks, args.from_cluster.as_deref(), dry_run) => Ok(response?),
+        response = progress::show(app, restore, line) => Ok(response?),
         Some(error) = error.recv() => Err(unusable(&args.file, error)),
     }
 }

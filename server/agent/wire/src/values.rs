@@ -5,8 +5,8 @@ use std::sync::Arc;
 use quorate_core::{
     types::{Duration, Epoch, Path, WallTime},
     values::{
-        ChangeEvent, ChangesSince, Cleanup, Condition, Edit, LeaseGrant, Limit, Outcome, Page, PathRange, Query, Value,
-        ValueMeta, ValuesChange,
+        ChangeEvent, ChangesSince, Cleanup, Condition, Edit, LeaseGrant, Limit, Outcome, Page, PathRange, Query, Tally,
+        Value, ValueMeta, ValuesChange,
     },
 };
 use quorate_proto::store::v1::{
@@ -53,6 +53,13 @@ pub fn change_to_pb(change: &ValuesChange) -> pb::ValuesChange {
             start,
             end,
         }),
+        tally: change.tally.clone().map(|Tally { revision, accounts }| pb::RangeTally {
+            revision,
+            accounts: accounts
+                .into_iter()
+                .map(|(account, [count, bytes])| pb::AccountTally { account, count, bytes })
+                .collect(),
+        }),
         grant: change.grant.map(|grant| pb::LeaseGrant { seed: grant.seed, ttl_millis: millis(grant.ttl) }),
         revoke: change.revoke.unwrap_or(0),
         not_held: change.not_held,
@@ -82,6 +89,10 @@ pub fn change(from: pb::ValuesChange) -> Result<ValuesChange, WireError> {
     Ok(ValuesChange {
         writer: None,
         delete_range: from.delete_range.map(|pb::PathRange { prefix, start, end }| PathRange { prefix, start, end }),
+        tally: from.tally.map(|pb::RangeTally { revision, accounts }| Tally {
+            revision,
+            accounts: accounts.into_iter().map(|of| (of.account, [of.count, of.bytes])).collect(),
+        }),
         grant: from.grant.map(|grant| LeaseGrant { seed: grant.seed, ttl: Duration::from_millis(grant.ttl_millis) }),
         revoke: (from.revoke > 0).then_some(from.revoke),
         not_held: from.not_held,

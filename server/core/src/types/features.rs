@@ -8,7 +8,7 @@ use core::{fmt, ops::BitOr};
 pub struct Features(pub u64);
 
 /// The features of this release and their names. A bit and its name never change, and are never reused.
-const FEATURE_NAMES: [(Features, &str); 11] = [
+const FEATURE_NAMES: [(Features, &str); 12] = [
     (Features::ACCESS_RULES, "access-rules"),
     (Features::TICKETS, "tickets"),
     (Features::VALUE_HISTORY, "value-history"),
@@ -20,6 +20,7 @@ const FEATURE_NAMES: [(Features, &str); 11] = [
     (Features::MEMBER_CURSORS, "member-cursors"),
     (Features::BARRIER_RESULTS, "barrier-results"),
     (Features::LARGE_CLUSTERS, "large-clusters"),
+    (Features::LARGE_DELETIONS, "large-deletions"),
 ];
 
 impl Features {
@@ -45,9 +46,16 @@ impl Features {
     pub const BARRIER_RESULTS: Self = Self(1 << 9);
     /// Slower heartbeats, longer leases and views as differences, above nine nodes. An agent without it would lose quorum.
     pub const LARGE_CLUSTERS: Self = Self(1 << 10);
+    /// Tombstones for large ranges of values. An agent without it could not take a copy of the values while they are purged.
+    pub const LARGE_DELETIONS: Self = Self(1 << 11);
     /// The features that the previous release lacks. Only these can be disabled.
-    pub const NEW: Self =
-        Self(Self::NAMED_RISKS.0 | Self::MEMBER_CURSORS.0 | Self::BARRIER_RESULTS.0 | Self::LARGE_CLUSTERS.0);
+    pub const NEW: Self = Self(
+        Self::NAMED_RISKS.0
+            | Self::MEMBER_CURSORS.0
+            | Self::BARRIER_RESULTS.0
+            | Self::LARGE_CLUSTERS.0
+            | Self::LARGE_DELETIONS.0,
+    );
 
     /// All features of this release.
     #[must_use]

@@ -9,6 +9,7 @@ use super::{
     leases,
     record::Record,
     tables::{Cursor, Result, Table, Tables, TablesMut},
+    tombstones::Tombstones,
 };
 
 const KEY: &[u8] = b"writers";
@@ -31,13 +32,17 @@ impl Accounts {
 
     pub fn count(tables: &dyn Tables) -> Result<Self> {
         let (mut accounts, mut cursor) = (Self::default(), Cursor::new(Table::Values, &[]));
-        while let Some((path, row)) = cursor.next(tables)? {
-            let record = Record::decode(&path, &row)?;
+        let tombstones = Tombstones::load(tables)?;
+        while let Some((path, record)) = tombstones.next_value(tables, &mut cursor)? {
             accounts.add(&record.writer, record.size(&path));
         }
-        leases::for_each(tables, |_, lease| accounts.add(lease.charged_account(), 0))?;
-        Machine::for_each_key_owner(tables, |account, size| accounts.add(account, size))?;
-        Ok(accounts)
+        Record::for_each(tables, Table::Keys, |key, record| accounts.add(&record.writer, record.size(key)))?;
+        accounts.add_leases(tables).map(|()| accounts)
+    }
+
+    pub fn add_leases(&mut self, tables: &dyn Tables) -> Result<()> {
+        leases::for_each(tables, |_, lease| self.add(lease.charged_account(), 0))?;
+        Machine::for_each_key_lease_owner(tables, |account| self.add(account, 0))
     }
 
     pub fn store(&self, tables: &mut dyn TablesMut) -> Result<()> {
@@ -60,9 +65,12 @@ impl Accounts {
         }
     }
 
-    pub fn remove(&mut self, account: &[u8], size: u64) {
-        if let Some((name, [count @ (2..), bytes])) = self.0.remove_entry(account) {
-            self.0.insert(name, [count - 1, bytes.saturating_sub(size)]);
+    /// Removes a number of values, and their bytes.
+    pub fn remove(&mut self, account: &[u8], removed: [u64; 2]) {
+        if let Some((name, [count, bytes])) = self.0.remove_entry(account)
+            && count > removed[0]
+        {
+            self.0.insert(name, [count - removed[0], bytes.saturating_sub(removed[1])]);
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use alloc::{string::String, sync::Arc, vec::Vec};
 
+use super::Tally;
 use crate::{
     access::AccountLimits,
     types::{Duration, Epoch, Path, WallTime},
@@ -38,6 +39,8 @@ pub struct ValuesChange {
     pub writer: Option<(Arc<str>, AccountLimits)>,
     /// A range to delete, in place of edits.
     pub delete_range: Option<PathRange>,
+    /// The leader's count of that range, if it is large. The deletion then leaves a tombstone, and ends the history.
+    pub tally: Option<Tally>,
     /// A new lease, to which the values of the edits belong.
     pub grant: Option<LeaseGrant>,
     /// A lease to revoke, in place of edits.

@@ -13,6 +13,7 @@ use super::{
     leases::Lease,
     record::Record,
     tables::{Cursor, Result, Table, Tables, TablesMut, damaged},
+    tombstones::{TOMBSTONES_KEY, Tombstones},
 };
 
 /// Size in bytes after which a piece gets no further row.
@@ -25,7 +26,7 @@ pub const KEY_TAG: u8 = b'k';
 pub const KEY_LEASE_TAG: u8 = b't';
 pub const ETCD_HEAD_TAG: u8 = b'e';
 /// The tag of each table. A backup has the first four.
-const TABLES: [(u8, Table); 15] = [
+const TABLES: [(u8, Table); 16] = [
     (VALUE_TAG, Table::Values),
     (LEASE_TAG, Table::Leases),
     (KEY_TAG, Table::Keys),
@@ -41,9 +42,11 @@ const TABLES: [(u8, Table); 15] = [
     (b'I', Table::KeyVersions),
     (b'K', Table::StagedKeys),
     (b'T', Table::StagedKeyLeases),
+    (b'w', Table::Rewritten),
 ];
 /// The tags of rows of `Meta` that precede the head. A backup has the first one.
-const COUNTERS: [(u8, &[u8]); 3] = [(ETCD_HEAD_TAG, etcd::HEAD_KEY), (b'g', STAGE_KEY), (b'H', HISTORY_KEY)];
+const COUNTERS: [(u8, &[u8]); 4] =
+    [(ETCD_HEAD_TAG, etcd::HEAD_KEY), (b'g', STAGE_KEY), (b'H', HISTORY_KEY), (b'd', TOMBSTONES_KEY)];
 
 /// Progress of an export from tables that do not change meanwhile.
 #[derive(Debug)]
@@ -76,6 +79,7 @@ impl Export {
         if self.table > selection.len() {
             return Ok(None);
         }
+        let tombstones = Tombstones::load(tables)?;
         while let Some(&(tag, table)) = selection.get(self.table) {
             if piece.len() >= PIECE_BYTES {
                 return Ok(Some(piece));
@@ -88,6 +92,9 @@ impl Export {
                         || table == Table::Values && !path.starts_with(INTERNAL_PREFIX.as_bytes()) =>
                 {
                     let record = Record::decode(&path, &row)?;
+                    if table == Table::Values && tombstones.is_dead(&path, &record) {
+                        continue;
+                    }
                     let whole = Record { tail: record.content(tables)?, content_number: 0, chunk_bytes: 0, ..record };
                     put_row(&mut piece, tag, &path, &whole.encode(&path));
                 }

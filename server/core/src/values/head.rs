@@ -3,9 +3,10 @@
 use super::{
     codec::{encode, take_numbers},
     tables::{Result, StorageError, Table, Tables, TablesMut},
+    tombstones::Tombstones,
 };
 
-/// Key of the format: 1 without history, 2 with it.
+/// Key of the format: 1 without history, 2 with it, 3 while there are tombstones.
 const FORMAT_KEY: &[u8] = b"format";
 /// Key of the counters of both formats.
 pub const HEAD_KEY: &[u8] = b"head";
@@ -37,7 +38,7 @@ pub struct Head {
 
 impl Head {
     pub fn load(tables: &dyn Tables) -> Result<Self> {
-        if let Some([format @ (3..)]) = read(tables, FORMAT_KEY)? {
+        if let Some([format @ (4..)]) = read(tables, FORMAT_KEY)? {
             return Err(StorageError::Newer(format));
         }
         let [applied, revision, count, bytes] = read(tables, HEAD_KEY)?.unwrap_or_default();
@@ -59,8 +60,9 @@ impl Head {
         })
     }
 
-    pub fn store(&self, tables: &mut dyn TablesMut) -> Result<()> {
-        tables.insert(Table::Meta, FORMAT_KEY, &encode([if self.has_history { 2 } else { 1 }]))?;
+    pub fn store(&self, tables: &mut dyn TablesMut, tombstones: &Tombstones) -> Result<()> {
+        let format = if tombstones.is_empty() { 1 + u64::from(self.has_history) } else { 3 };
+        tables.insert(Table::Meta, FORMAT_KEY, &encode([format]))?;
         if self.has_history {
             let Self { oldest, history_bytes, last_content, leases, staged_revision, next_request, .. } = *self;
             let counters = encode([oldest, history_bytes, last_content, leases, staged_revision, next_request]);

@@ -8,6 +8,7 @@ use super::{
     head::Head,
     record::Record,
     tables::{Cursor, Result, Table, Tables, TablesMut, damaged},
+    tombstones::Tombstones,
 };
 
 /// Maximum number of bytes that one revision adds to the history. A larger deletion ends the history instead, so that
@@ -52,11 +53,11 @@ pub fn push(tables: &mut dyn TablesMut, head: &mut Head, path: &[u8], previous: 
 }
 
 /// Returns the version that a path had at a revision of the history.
-pub fn version_at(tables: &dyn Tables, path: &[u8], revision: u64) -> Result<Option<Record>> {
+pub fn version_at(tables: &dyn Tables, tombstones: &Tombstones, path: &[u8], revision: u64) -> Result<Option<Record>> {
     let from = version_key(path, revision + 1);
     let next = Cursor::new(Table::Versions, &from).next(tables)?;
     let Some(later) = next.as_ref().and_then(|(found_key, _)| found_key.strip_prefix(&from[..from.len() - 8])) else {
-        return Record::current(tables, path);
+        return tombstones.current(tables, path);
     };
     let row = tables.get(Table::Changes, &[later, path].concat())?;
     decode(path, &row.ok_or_else(|| damaged("a change is missing in the history"))?)

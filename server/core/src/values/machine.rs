@@ -5,14 +5,15 @@ use super::{
     ValuesChange,
     accounts::Accounts,
     etcd,
-    head::{self, Head},
+    head::Head,
     history,
     leases::Lease,
     recent::ChangeCache,
-    record::Record,
     requests::Requests,
+    restore::Staged,
     schedule::Schedule,
     tables::{Result, Tables, TablesMut},
+    tombstones::Tombstones,
     transaction::Transaction,
 };
 use crate::types::{Epoch, WallTime};
@@ -35,7 +36,7 @@ pub struct Entry {
 pub enum Command<'a> {
     /// Applies a change.
     Change(&'a ValuesChange),
-    /// Removes expired history, stored responses and leases.
+    /// Removes expired history, stored responses and leases, and the rows of large deletions.
     Cleanup(&'a Cleanup),
     /// Stores a piece (a batch of rows) of a backup beside the values.
     Stage {
@@ -68,6 +69,8 @@ pub struct Usage {
     pub history_bytes: u64,
     /// Bytes of the values of a restore in progress.
     pub staged_bytes: u64,
+    /// Whether rows of a large deletion still take space.
+    pub is_purging: bool,
     /// Number of leases.
     pub leases: u64,
     /// Number of stored responses.
@@ -108,7 +111,8 @@ pub struct Machine {
     pub(super) recent: ChangeCache,
     /// The timers, while this node leads.
     pub(super) schedule: Option<Schedule>,
-    pub(super) staged_bytes: u64,
+    pub(super) staged: Staged,
+    pub(super) tombstones: Tombstones,
     /// The responses to recent requests, which expire.
     requests: Requests,
     /// The responses to retries. They do not expire, since an earlier attempt may arrive at any time.
@@ -121,14 +125,14 @@ impl Machine {
     pub fn load(tables: &dyn Tables, cache_bytes: usize) -> Result<Self> {
         let head = Head::load(tables)?;
         let (accounts, [requests, retries]) = (Accounts::load(tables)?, Requests::load(tables, head.next_request)?);
-        let [_, _, _, staged_bytes] = head::read(tables, head::STAGE_KEY)?.unwrap_or_default();
         Ok(Self {
             head,
             etcd: etcd::Head::load(tables)?,
             accounts,
             recent: ChangeCache::new(head.revision, cache_bytes),
             schedule: None,
-            staged_bytes,
+            staged: Staged::count(tables)?,
+            tombstones: Tombstones::load(tables)?,
             requests,
             retries,
         })
@@ -136,13 +140,14 @@ impl Machine {
 
     /// Writes the counters that the [pieces](super::import) of a peer do not have.
     pub fn finish_import(tables: &mut dyn TablesMut) -> Result<()> {
-        Head::load(tables)?.store(tables)?;
+        let tombstones = Tombstones::load(tables)?;
+        Head::load(tables)?.store(tables, &tombstones)?;
         Accounts::count(tables)?.store(tables)
     }
 
     /// Writes the counters. The tables must not be committed or read without them.
     pub fn flush(&self, tables: &mut dyn TablesMut) -> Result<()> {
-        Head { next_request: self.requests.next, ..self.head }.store(tables)?;
+        Head { next_request: self.requests.next, ..self.head }.store(tables, &self.tombstones)?;
         self.etcd.iter().try_for_each(|head| head.store(tables))?;
         self.accounts.store(tables)
     }
@@ -156,7 +161,8 @@ impl Machine {
             bytes,
             revision,
             history_bytes,
-            staged_bytes: self.staged_bytes,
+            staged_bytes: self.staged.bytes(),
+            is_purging: !self.tombstones.is_empty(),
             leases,
             requests: self.requests.count(),
             applied,
@@ -252,8 +258,14 @@ impl Machine {
         }
         if let Some((account, limits)) = &change.writer {
             let max = [limits.values.into(), limits.value_bytes].map(|limit| if limit == 0 { u64::MAX } else { limit });
-            match exceeds_limits(tables, change, Some(account.as_bytes()), self.accounts.get(account.as_bytes()), max)?
-            {
+            match exceeds_limits(
+                tables,
+                &self.tombstones,
+                change,
+                Some(account.as_bytes()),
+                self.accounts.get(account.as_bytes()),
+                max,
+            )? {
                 [true, _] => return Ok(Some(Outcome::AccountValues(max[0]))),
                 [_, true] => return Ok(Some(Outcome::AccountBytes(max[1]))),
                 _ => {}
@@ -270,7 +282,7 @@ impl Machine {
         time: WallTime,
     ) -> Result<Option<Outcome>> {
         for condition in &change.conditions {
-            let meta = Record::current(tables, condition.path().as_str().as_bytes())?.map(|record| record.meta);
+            let meta = self.tombstones.current(tables, condition.path().as_str().as_bytes())?.map(|record| record.meta);
             if !condition.holds(meta, time, self.head.has_history) {
                 return Ok(Some(Outcome::Unmet {
                     path: condition.path().clone(),
@@ -286,6 +298,7 @@ impl Machine {
         Ok(
             match exceeds_limits(
                 tables,
+                &self.tombstones,
                 change,
                 None,
                 [self.head.count, self.head.bytes],
@@ -300,6 +313,7 @@ impl Machine {
 
     fn clean_up(&mut self, tables: &mut dyn TablesMut, cleanup: &Cleanup) -> Result<()> {
         history::compact(tables, &mut self.head, cleanup)?;
+        Transaction::new(self, tables).purge()?;
         self.requests.remove_before(tables, cleanup.request)?;
         for id in &cleanup.leases {
             let revocation = ValuesChange { revoke: Some(*id), ..ValuesChange::default() };
@@ -324,7 +338,8 @@ impl Machine {
             return Ok(Poll::Wait(None));
         }
         let schedule = self.take_schedule(tables, term)?;
-        self.schedule.insert(schedule).poll(tables, (&self.head, self.etcd), &self.requests, now, is_disk_full)
+        let (heads, is_purging) = ((&self.head, self.etcd), !self.tombstones.is_empty());
+        self.schedule.insert(schedule).poll(tables, heads, &self.requests, now, [is_disk_full, is_purging])
     }
 
     /// Reads or renews a lease of an account. The leader must have confirmed its term after the request arrived.
@@ -345,6 +360,7 @@ impl Machine {
 /// Returns whether a change would exceed the limits of `account`, or else of the cluster. Arrays are `[count, bytes]`.
 fn exceeds_limits(
     tables: &dyn Tables,
+    tombstones: &Tombstones,
     change: &ValuesChange,
     account: Option<&[u8]>,
     before: [u64; 2],
@@ -358,7 +374,7 @@ fn exceeds_limits(
     if exceeds(after) != [false; 2] {
         for path in change.edits.iter().map(|edit| edit.path.as_str().as_bytes()) {
             if let Some(record) =
-                Record::current(tables, path)?.filter(|record| account.is_none_or(|name| record.writer == name))
+                tombstones.current(tables, path)?.filter(|record| account.is_none_or(|name| record.writer == name))
             {
                 after = [after[0].saturating_sub(1), after[1].saturating_sub(record.size(path))];
             }

@@ -7,6 +7,7 @@
 //!
 //! Log entries from before the feature `value-history` are stored data: they replay under their own rules, and leave
 //! tables of *format 1*. The first entry after that raises the format to 2. No row is rewritten: earlier rows stay valid.
+//! While a large deletion is being purged, the format is 3.
 //! The module [`etcd`] keeps a second key space in the same tables.
 
 mod accounts;
@@ -29,8 +30,10 @@ mod requests;
 mod restore;
 mod schedule;
 mod tables;
+mod tally;
 #[cfg(test)]
 mod tests;
+mod tombstones;
 mod transaction;
 
 pub use change::{
@@ -47,6 +50,7 @@ pub use recent::{ChangeEvent, ChangesSince};
 pub use requests::RETRY_WINDOW;
 pub use schedule::{Cleanup, Leadership, Poll};
 pub use tables::{MemoryTables, Row, StorageError, Table, Tables, TablesMut};
+pub use tally::Tally;
 
 /// Prefix of the cluster's own values. They have no history, and only reads of exactly this prefix show them. No backup has them.
 pub const INTERNAL_PREFIX: &str = "_quorate/";

@@ -3,13 +3,14 @@
 use alloc::{string::String, sync::Arc, vec::Vec};
 
 use super::{
-    ChangeEvent, ChangesSince, INTERNAL_PREFIX, INTERNAL_PREFIX_END, PathRange, StorageError, ValueMeta,
+    ChangeEvent, ChangesSince, INTERNAL_PREFIX, INTERNAL_PREFIX_END, PathRange, StorageError, Tally, ValueMeta,
     codec::{self, key, split_key},
     head::Head,
     history,
     recent::MAX_CHANGES,
     record::Record,
     tables::{Cursor, Table, Tables},
+    tombstones::Tombstones,
 };
 use crate::types::Path;
 
@@ -71,13 +72,14 @@ type Visitor<'a> = &'a mut dyn FnMut(&[u8], Record) -> Result<bool, StorageError
 pub struct Reader<'a> {
     tables: &'a dyn Tables,
     head: Head,
+    tombstones: Tombstones,
 }
 
 #[allow(clippy::missing_errors_doc)]
 impl<'a> Reader<'a> {
     /// Opens tables to which the machine was [flushed](super::Machine::flush).
     pub fn new(tables: &'a dyn Tables) -> Result<Self, StorageError> {
-        Ok(Self { tables, head: Head::load(tables)? })
+        Ok(Self { tables, head: Head::load(tables)?, tombstones: Tombstones::load(tables)? })
     }
 
     /// Returns the current revision.
@@ -114,17 +116,23 @@ impl<'a> Reader<'a> {
         Ok(Ok(page))
     }
 
+    /// Counts a range before its deletion; none if it is small enough to be deleted at once.
+    pub fn tally(&self, range: &PathRange) -> Result<Option<Tally>, StorageError> {
+        let (tally, is_large) = Tally::count(self.tables, &self.tombstones, range, self.head.revision)?;
+        Ok(is_large.then_some(tally))
+    }
+
     fn version_at(&self, path: &[u8], revision: u64) -> Result<Option<Record>, StorageError> {
         if revision == self.head.revision {
-            return Record::current(self.tables, path);
+            return self.tombstones.current(self.tables, path);
         }
-        history::version_at(self.tables, path, revision)
+        history::version_at(self.tables, &self.tombstones, path, revision)
     }
 
     /// Visits the paths that exist now, merged with the paths that exist only in the history.
     fn scan(&self, range: &PathRange, from: &[u8], revision: u64, visit: Visitor<'_>) -> Result<(), StorageError> {
         let mut cursor = Cursor::new(Table::Values, from);
-        let mut current = cursor.next(self.tables)?;
+        let mut current = self.tombstones.next_value(self.tables, &mut cursor)?;
         let mut history_path =
             if revision < self.head.revision { history::first_path(self.tables, from)? } else { None };
         while let Some(path) = current.iter().map(|(path, _)| path).chain(&history_path).min().cloned()
@@ -134,8 +142,8 @@ impl<'a> Reader<'a> {
                 return self.scan(range, INTERNAL_PREFIX_END.as_bytes(), revision, visit);
             }
             let mut record = None;
-            if let Some((_, row)) = current.take_if(|(row_path, _)| *row_path == path) {
-                (record, current) = (Some(Record::decode(&path, &row)?), cursor.next(self.tables)?);
+            if let Some((_, found)) = current.take_if(|(row_path, _)| *row_path == path) {
+                (record, current) = (Some(found), self.tombstones.next_value(self.tables, &mut cursor)?);
             }
             if history_path.as_ref() == Some(&path) {
                 record = self.version_at(&path, revision)?;

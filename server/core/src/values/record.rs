@@ -13,7 +13,7 @@ use super::{
     Value, ValueMeta,
     codec::{encode, key, take, take_numbers},
     head::Head,
-    tables::{Result, Table, Tables, TablesMut, damaged},
+    tables::{Cursor, Result, Table, Tables, TablesMut, damaged},
 };
 use crate::types::WallTime;
 
@@ -35,13 +35,17 @@ pub struct Record {
 }
 
 impl Record {
-    /// Returns the current version of a path.
-    pub fn current(tables: &dyn Tables, path: &[u8]) -> Result<Option<Self>> {
-        Self::get(tables, Table::Values, path)
-    }
-
     pub fn get(tables: &dyn Tables, table: Table, key: &[u8]) -> Result<Option<Self>> {
         tables.get(table, key)?.map(|row| Self::decode(key, &row)).transpose()
+    }
+
+    /// Visits all records of a table.
+    pub fn for_each(tables: &dyn Tables, table: Table, mut visit: impl FnMut(&[u8], &Self)) -> Result<()> {
+        let mut cursor = Cursor::new(table, &[]);
+        while let Some((key, row)) = cursor.next(tables)? {
+            visit(&key, &Self::decode(&key, &row)?);
+        }
+        Ok(())
     }
 
     pub fn encode(&self, path: &[u8]) -> Vec<u8> {

@@ -20,7 +20,8 @@ const MIN_HISTORY_LIMIT: u64 = 32 * 1024 * 1024;
 /// Time for which a response is stored. The margin is for a retry in flight.
 const RESPONSE_RETENTION: Duration = RETRY_WINDOW.saturating_add(Duration::from_secs(30));
 
-/// A log entry that removes expired history, stored responses and leases. One entry may do only a part of the work.
+/// A log entry that removes expired history, stored responses and leases, and purges the rows of large deletions.
+/// One entry may do only a part of the work.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Cleanup {
     /// The revision up to which the history is compacted.
@@ -75,7 +76,7 @@ impl Schedule {
         (head, etcd): (&Head, Option<etcd::Head>),
         requests: &Requests,
         now: Instant,
-        is_disk_full: bool,
+        [is_disk_full, is_purging]: [bool; 2],
     ) -> Result<Poll> {
         let limit = if is_disk_full { 0 } else { MIN_HISTORY_LIMIT.max(head.bytes / 2) };
         let is_large = head.history_bytes > limit;
@@ -89,7 +90,8 @@ impl Schedule {
         };
         let compacts = history::first_revision(tables)?
             .is_some_and(|first| is_large || first <= cleanup.revision.max(head.oldest));
-        if compacts || cleanup.request > requests.first || !cleanup.leases.is_empty() || cleanup.etcd.is_some() {
+        let expires = cleanup.request > requests.first || !cleanup.leases.is_empty();
+        if compacts || expires || is_purging || cleanup.etcd.is_some() {
             return Ok(Poll::Due(cleanup));
         }
         let timers =

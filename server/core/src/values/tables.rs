@@ -28,6 +28,8 @@ pub enum Table {
     Changes,
     /// Path, two zero bytes and revision: nothing. It is the index of `Changes`.
     Versions,
+    /// Path: nothing, for each value that was written under a tombstone.
+    Rewritten,
     /// Number: a request with its outcome.
     Requests,
     /// `Values` of a restore in progress.

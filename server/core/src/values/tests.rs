@@ -1,5 +1,7 @@
 //! Tests of cases that the simulator does not reach: large numbers, format 1, periods and limits.
 
+mod tombstones;
+
 use alloc::{format, string::ToString, vec, vec::Vec};
 
 use super::*;

@@ -3,7 +3,7 @@
 use alloc::{collections::BTreeSet, vec::Vec};
 
 use super::{
-    ChangeEvent, INTERNAL_PREFIX, LeaseGrant, Machine, Outcome, PathRange, Value, ValueMeta, ValuesChange,
+    ChangeEvent, INTERNAL_PREFIX, LeaseGrant, Machine, Outcome, PathRange, Tally, Value, ValueMeta, ValuesChange,
     codec::{self, key},
     history::{self, MAX_HISTORY_GROWTH},
     leases::{self, Lease},
@@ -40,18 +40,16 @@ impl<'a> Transaction<'a> {
                 None => self.delete(path)?,
             }
         }
-        change.delete_range.iter().try_for_each(|range| self.delete_range(range))?;
-        change.revoke.iter().try_for_each(|id| self.revoke(*id))?;
-        while let Some(id) = self.reduced_leases.pop_first() {
-            if Lease::get(self.tables, id)?.is_some_and(|lease| lease.is_implicit)
-                && leases::first_path(self.tables, id)?.is_none()
-            {
-                self.revoke(id)?;
-            }
+        match (&change.delete_range, &change.tally) {
+            (Some(range), Some(tally)) => self.hide_range(range, tally)?,
+            (Some(range), None) => self.delete_range(range)?,
+            (None, _) => {}
         }
+        change.revoke.iter().try_for_each(|id| self.revoke(*id))?;
+        self.end_empty_leases()?;
         let Machine { head, recent, .. } = self.machine;
         head.revision += u64::from(self.count > 0);
-        if self.count as usize > MAX_CHANGES {
+        if self.count as usize > MAX_CHANGES || self.count > 0 && head.oldest == revision {
             recent.reset(revision);
         } else {
             self.changes.into_iter().for_each(|event| recent.push(event));
@@ -59,12 +57,56 @@ impl<'a> Transaction<'a> {
         Ok(Outcome::Done { revision: head.revision, changed: self.count, lease: granted.unwrap_or(0) })
     }
 
+    /// Removes some dead rows. That makes no revision.
+    pub fn purge(mut self) -> Result<()> {
+        for (path, record) in self.machine.tombstones.take_dead_rows(self.tables)? {
+            self.remove_dead_row(&path, &record)?;
+        }
+        self.end_empty_leases()
+    }
+
+    /// Ends the leases that were granted with a value, and have lost their last one.
+    fn end_empty_leases(&mut self) -> Result<()> {
+        while let Some(id) = self.reduced_leases.pop_first() {
+            if Lease::get(self.tables, id)?.is_some_and(|lease| lease.is_implicit)
+                && leases::first_path(self.tables, id)?.is_none()
+            {
+                self.revoke(id)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the current version of a path that is about to change. A dead row is removed.
+    fn current(&mut self, path: &[u8]) -> Result<Option<Record>> {
+        match Record::get(self.tables, Table::Values, path)? {
+            Some(dead) if self.machine.tombstones.is_dead(path, &dead) => {
+                self.remove_dead_row(path, &dead).map(|()| None)
+            }
+            current => Ok(current),
+        }
+    }
+
+    fn remove_dead_row(&mut self, path: &[u8], record: &Record) -> Result<()> {
+        record.remove_chunks(self.tables)?;
+        self.leave_lease(path, record)?;
+        self.tables.remove(Table::Values, path)
+    }
+
+    fn leave_lease(&mut self, path: &[u8], record: &Record) -> Result<()> {
+        if record.meta.lease == 0 {
+            return Ok(());
+        }
+        self.reduced_leases.insert(record.meta.lease);
+        self.tables.remove(Table::Leases, &key(record.meta.lease, path))
+    }
+
     fn has_history(&self, path: &[u8]) -> bool {
         self.machine.head.has_history && !path.starts_with(INTERNAL_PREFIX.as_bytes())
     }
 
     fn put(&mut self, path: &[u8], mut value: Value, account: &[u8]) -> Result<()> {
-        let previous = Record::current(self.tables, path)?;
+        let previous = self.current(path)?;
         self.supersede(path, previous.as_ref())?;
         value.meta.created = previous.as_ref().map_or(value.meta.created, |previous| previous.meta.created);
         let mut record = Record { meta: value.meta, writer: account.to_vec(), ..Record::default() };
@@ -75,6 +117,7 @@ impl<'a> Transaction<'a> {
             record.tail = value.value.to_vec();
         }
         self.tables.insert(Table::Values, path, &record.encode(path))?;
+        self.machine.tombstones.record_write(self.tables, path)?;
         if value.meta.lease != 0 {
             self.tables.insert(Table::Leases, &key(value.meta.lease, path), &[])?;
         }
@@ -85,7 +128,7 @@ impl<'a> Transaction<'a> {
     }
 
     fn delete(&mut self, path: &[u8]) -> Result<()> {
-        let Some(previous) = Record::current(self.tables, path)? else { return Ok(()) };
+        let Some(previous) = self.current(path)? else { return Ok(()) };
         self.supersede(path, Some(&previous))?;
         self.tables.remove(Table::Values, path)?;
         self.record_change(path, None)
@@ -105,12 +148,8 @@ impl<'a> Transaction<'a> {
         let Some(previous) = previous else { return Ok(()) };
         self.machine.head.count -= 1;
         self.machine.head.bytes -= previous.size(path);
-        self.machine.accounts.remove(&previous.writer, previous.size(path));
-        if previous.meta.lease != 0 {
-            self.reduced_leases.insert(previous.meta.lease);
-            self.tables.remove(Table::Leases, &key(previous.meta.lease, path))?;
-        }
-        Ok(())
+        self.machine.accounts.remove(&previous.writer, [1, previous.size(path)]);
+        self.leave_lease(path, previous)
     }
 
     fn record_change(&mut self, path: &[u8], value: Option<Value>) -> Result<()> {
@@ -127,12 +166,30 @@ impl<'a> Transaction<'a> {
 
     fn delete_range(&mut self, range: &PathRange) -> Result<()> {
         let mut cursor = Cursor::new(Table::Values, range.first());
-        while let Some((path, _)) = cursor.next(self.tables)?.filter(|(path, _)| range.contains(path)) {
+        while let Some((path, _)) = self.machine.tombstones.next_value(self.tables, &mut cursor)?
+            && range.contains(&path)
+        {
             if !path.starts_with(INTERNAL_PREFIX.as_bytes()) {
                 self.delete(&path)?;
             }
         }
         Ok(())
+    }
+
+    /// Deletes a range by a tombstone, which ends the history.
+    fn hide_range(&mut self, range: &PathRange, tally: &Tally) -> Result<()> {
+        let tally = tally.updated(self.tables, self.machine, range)?;
+        let Machine { head, accounts, tombstones, .. } = self.machine;
+        for (account, [count, bytes]) in tally.accounts {
+            (head.count, head.bytes) = (head.count - count, head.bytes - bytes);
+            accounts.remove(&account, [count, bytes]);
+            self.count += count as u32;
+        }
+        if self.count == 0 {
+            return Ok(());
+        }
+        head.oldest = head.revision + 1;
+        tombstones.add(self.tables, head.oldest, range.clone())
     }
 
     fn grant(&mut self, LeaseGrant { seed, ttl }: LeaseGrant, change: &ValuesChange) -> Result<u64> {
@@ -155,7 +212,7 @@ impl<'a> Transaction<'a> {
             self.delete(path)?;
         }
         self.machine.head.leases -= 1;
-        self.machine.accounts.remove(lease.charged_account(), 0);
+        self.machine.accounts.remove(lease.charged_account(), [1, 0]);
         self.tables.remove(Table::Leases, &key(id, &[]))
     }
 }

@@ -60,6 +60,12 @@ impl OpenFile {
         self.write(ENTRY_OVERHEAD_BYTES + bytes, |machine, batch| machine.apply_etcd(batch, entry, change))
     }
 
+    /// Removes some rows of a discarded table. Returns false if there is none.
+    pub fn shrink_discarded(&mut self) -> Result<bool> {
+        let Some((name, was)) = self.read()?.first_discarded()? else { return Ok(false) };
+        self.write(MAX_BATCH_BYTES / 4, |_, batch| batch.shrink_discarded(&name, was)).map(|()| true)
+    }
+
     fn write<T>(&mut self, bytes: u64, apply: impl FnOnce(&mut Machine, &mut WriteTables) -> Result<T>) -> Result<T> {
         let mut batch = self.batch.take().map_or_else(|| WriteTables::begin(&self.database), Ok)?;
         batch.1 = batch.1.or(self.changed_rows.take());

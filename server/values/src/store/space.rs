@@ -3,10 +3,11 @@
 use std::{
     io,
     sync::{PoisonError, atomic::Ordering},
+    thread,
     time::{Duration, Instant},
 };
 
-use super::{FILE, Store, rebuild::Rebuild};
+use super::{FILE, MAX_UNSYNCED_BYTES, Store, rebuild::Rebuild};
 use crate::tables::storage_error;
 
 /// Bytes that a value, a lease or a response takes beside its path and its content.
@@ -18,6 +19,8 @@ const SMALL_WRITE_BYTES: u64 = 256 * 1024;
 const MIN_REBUILD_BYTES: u64 = 8 * 1024 * 1024;
 /// Time for which a compaction waits for readers. A backup or a copy for a peer postpones it.
 const READER_TIMEOUT: Duration = Duration::from_millis(100);
+/// Pause between two steps of background work. The lock of the file is not fair.
+const STEP_PAUSE: Duration = Duration::from_millis(1);
 
 #[allow(clippy::missing_errors_doc)]
 impl Store {
@@ -59,8 +62,12 @@ impl Store {
 
     /// Returns unused space to the file system, if there is much. Returns false if that must be tried again later. Blocks.
     pub fn reclaim_space(&self) -> io::Result<bool> {
+        self.remove_discarded_tables()?;
         let Some(files) = &self.0.location.files else { return Ok(true) };
         let usage = self.usage();
+        if usage.is_purging {
+            return Ok(false);
+        }
         let rows = usage.total_count() + usage.total_leases() + usage.requests;
         let data_bytes = usage.total_bytes() + usage.staged_bytes + rows * ROW_OVERHEAD_BYTES;
         let mut policy = self.0.compaction.lock().unwrap_or_else(PoisonError::into_inner);
@@ -85,6 +92,19 @@ impl Store {
         // A failure counts as an attempt, so that a full disk is not tried again and again.
         policy.record(start, (!matches!(compacted, Ok(None))).then(|| (files.disk_bytes(FILE), data_bytes)));
         Ok(compacted?.is_some())
+    }
+
+    /// Frees the tables that a restore has replaced, in steps between which changes go on.
+    fn remove_discarded_tables(&self) -> io::Result<()> {
+        while let Some(unsynced_bytes) =
+            self.with_file(|file| Ok(file.shrink_discarded()?.then_some(file.unsynced_bytes)))?
+        {
+            if unsynced_bytes > MAX_UNSYNCED_BYTES || self.available_bytes() == 0 {
+                self.sync()?;
+            }
+            thread::sleep(STEP_PAUSE);
+        }
+        Ok(())
     }
 
     /// Returns whether a compaction keeps other calls waiting.

@@ -231,6 +231,21 @@ fn restore_replaces_values_atomically() {
 }
 
 #[test]
+fn l4_tables_that_a_restore_replaced_are_freed_later() {
+    let store = Store::in_memory().unwrap();
+    let has_discarded = || store.view().unwrap().tables.first_discarded().unwrap().is_some();
+    (1..=1000).for_each(|index| drop(apply(&store, index, &set(&format!("v/{index}"), Some(&[7; 1000])))));
+    let (pieces, before): (Vec<_>, _) = (backup(&store).collect::<Result<_, _>>().unwrap(), all(&store));
+    for id in [2000, 3000] {
+        pieces.iter().zip(0..).for_each(|(piece, number)| stage(&store, id + number, id, number, piece).unwrap());
+        activate(&store, id + 999, id).unwrap();
+    }
+    assert!(has_discarded());
+    store.reclaim_space().unwrap();
+    assert!(!has_discarded() && all(&store) == before);
+}
+
+#[test]
 fn pages_have_all_values_of_a_prefix() {
     let store = Store::in_memory().unwrap();
     let names = ["a", "a/1", "a/2", "a/3", "ab", "b"];

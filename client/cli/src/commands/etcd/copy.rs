@@ -36,7 +36,6 @@ const REVISION_MARGIN: u64 = 1_000_000_000;
 /// Time for which a batch waits for space. Agents need seconds to free the space of replaced keys.
 const SPACE_TIMEOUT: Duration = Duration::from_secs(30);
 const SPACE_RETRY_INTERVAL: Duration = Duration::from_millis(500);
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 /// Another copy may have replaced this one, or its last batch may be stored. A repetition would then delete new writes.
 const INTERRUPTED: &str =
     "the copy was interrupted; repeat it with --replace only if `quorate value count --etcd` calls it incomplete";
@@ -225,7 +224,7 @@ impl Progress {
     }
 
     fn show(&mut self, count: usize) {
-        if self.last.is_some_and(|last| last.elapsed() >= PROGRESS_INTERVAL) {
+        if self.last.is_some_and(|last| last.elapsed() >= crate::progress::INTERVAL) {
             self.last = Some(Instant::now());
             eprintln!("{count} of {} keys {}", self.total, self.verb);
         }

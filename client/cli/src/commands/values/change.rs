@@ -14,7 +14,7 @@ use crate::export::MAX_VALUE_BYTES;
 use crate::failure::Failure;
 use crate::json::ChangedValues;
 use crate::text::values as text;
-use crate::{fences, files};
+use crate::{fences, files, progress};
 
 pub async fn put(app: App, args: PutArgs) -> Result<(), Failure> {
     let value = match &args.file {
@@ -58,7 +58,9 @@ pub async fn delete(app: App, args: DeleteArgs) -> Result<(), Failure> {
         let which = if range == whole { "of the cluster" } else { "within these bounds, whatever their prefix is" };
         confirm(&format!("This deletes all values {which}."), args.yes)?;
     }
-    let response = app.client.delete_values(&range, conditions).await?;
+    let deletion = app.client.delete_values(&range, conditions);
+    let response =
+        progress::show(&app, deletion, || "waiting for the cluster to count and delete the values".to_owned()).await?;
     report(app, &ChangedValues::new(response.header, response.revision, response.deleted))
 }
 

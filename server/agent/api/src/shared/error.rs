@@ -475,6 +475,10 @@ impl From<RequestError> for ApiError {
     fn from(error: RequestError) -> Self {
         match error {
             RequestError::NotDone(Obstacle::Stopping) => Self::Stopping,
+            RequestError::NotDone(Obstacle::Counting) => Self::ClusterState {
+                state: "counting",
+                text: "the values of this range are still being counted: repeat the deletion, or give it more time",
+            },
             RequestError::NotDone(_) => Self::QuorumLost,
             RequestError::OutcomeUnknown => Self::OutcomeUnknown,
             RequestError::Refused(_) => AccessError::NoRules.into(),

@@ -38,7 +38,7 @@ impl Caller {
         request: R,
         is_final: fn(&R::Response) -> bool,
     ) -> Result<R::Response, ApiError> {
-        let (deadline, mut effect) = (Instant::now() + time_left(LEADER_TIMEOUT), Certainty::NoEffect);
+        let (mut deadline, mut effect) = (Instant::now() + time_left(LEADER_TIMEOUT), Certainty::NoEffect);
         let result = loop {
             let author = self.permit.log_author();
             let known_rules = author.as_ref().map_or(0, |author| author.rules_revision);
@@ -52,6 +52,10 @@ impl Caller {
             let last = match reply.unwrap_or(Err(RequestError::OutcomeUnknown)) {
                 Ok(response) if is_final(&response) => break Ok(response),
                 Ok(response) => Ok(response),
+                Err(counting @ RequestError::NotDone(Obstacle::Counting)) => {
+                    deadline = Instant::now() + time_left(LEADER_TIMEOUT);
+                    Err(counting.into())
+                }
                 Err(failure) => {
                     effect = if request.is_change() { effect.after(&failure) } else { effect };
                     if effect == Certainty::Unknown && !request.is_idempotent() {

@@ -84,6 +84,7 @@ pub fn encode_reply(reply: Reply) -> Vec<u8> {
         Ok(Response::Program(program)) => Kind::Program(program),
         Err(RequestError::NotDone(Obstacle::NoQuorum)) => Kind::NoQuorum(true),
         Err(RequestError::NotDone(Obstacle::NotLeader)) => Kind::NotLeader(true),
+        Err(RequestError::NotDone(Obstacle::Counting)) => Kind::Counting(true),
         Err(RequestError::NotDone(_)) => Kind::Busy(true),
         Err(RequestError::OutcomeUnknown | RequestError::Internal(_)) => Kind::Unknown(true),
         Err(RequestError::Refused(revision)) => Kind::Outdated(revision),
@@ -119,6 +120,7 @@ pub fn decode_reply(delivery: Result<Vec<u8>, DeliveryError>) -> Reply {
         Kind::Program(program) => Ok(Response::Program(program)),
         Kind::NotLeader(_) => Err(RequestError::NotDone(Obstacle::NotLeader)),
         Kind::NoQuorum(_) => Err(RequestError::NotDone(Obstacle::NoQuorum)),
+        Kind::Counting(_) => Err(RequestError::NotDone(Obstacle::Counting)),
         Kind::Busy(_) => Err(RequestError::NotDone(Obstacle::Busy)),
         Kind::Unknown(_) if response.internal_error.is_empty() => Err(RequestError::OutcomeUnknown),
         Kind::Unknown(_) => Err(RequestError::Internal(response.internal_error)),
@@ -212,7 +214,8 @@ mod tests {
 
     #[test]
     fn c1_failures_and_outcomes_keep_their_kind_between_agents() {
-        let not_done = [Obstacle::NotLeader, Obstacle::NoQuorum, Obstacle::Busy].map(RequestError::NotDone);
+        let not_done =
+            [Obstacle::NotLeader, Obstacle::NoQuorum, Obstacle::Busy, Obstacle::Counting].map(RequestError::NotDone);
         let failures =
             not_done.into_iter().chain([RequestError::OutcomeUnknown, RequestError::Refused(7), unexpected()]);
         let limits = (0..).map_while(Limit::from_number).map(Outcome::Limit);

@@ -24,6 +24,7 @@ use super::{
     etcd::Payloads,
     read_blocking,
     space::DiskBudget,
+    tallies::Tallies,
     write_queue::{QueueGuard, WriteQueue},
 };
 use crate::requests::{Obstacle, Reply, RequestError, Response, ValuesRequest, ValuesResponse, log_error, unexpected};
@@ -44,6 +45,7 @@ pub struct LocalValues<M: Machine> {
     store: Store,
     write_queue: WriteQueue,
     space: DiskBudget,
+    tallies: Tallies,
     rules: watch::Receiver<Rules>,
     pub(super) payloads: Payloads,
     /// The zero of the clock for leases.
@@ -54,12 +56,13 @@ impl<M: Machine> LocalValues<M> {
     /// Serves the values in this store.
     #[must_use]
     pub fn new(consensus: &Consensus<M>, store: Store, rules: watch::Receiver<Rules>) -> Self {
-        let (write_queue, space, payloads) = Default::default();
+        let (write_queue, space, tallies, payloads) = Default::default();
         Self {
             consensus: consensus.downgrade(),
             store,
             write_queue,
             space,
+            tallies,
             rules,
             payloads,
             start: tokio::time::Instant::now(),
@@ -128,7 +131,13 @@ impl<M: Machine> LocalValues<M> {
         Ok(Response::Values(match request {
             ValuesRequest::Change(write) => {
                 let writer = account.map(|account| (account.clone(), access.limits(&account)));
-                let change = ValuesChange { writer, ..write.change };
+                let tally = match &write.change.delete_range {
+                    Some(range) if self.uses(Features::LARGE_DELETIONS) => {
+                        self.tallies.take(&self.store, range).await?
+                    }
+                    _ => None,
+                };
+                let change = ValuesChange { writer, tally, ..write.change };
                 ValuesResponse::Change(self.change(change, author, guard, attempt).await?)
             }
             ValuesRequest::Read(query) => {

@@ -12,6 +12,7 @@ mod local;
 mod maintenance;
 mod reader;
 mod space;
+mod tallies;
 mod write_queue;
 
 pub use bulk::Bulk;

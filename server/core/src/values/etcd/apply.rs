@@ -222,7 +222,7 @@ impl<'a> Writer<'a> {
         }
         let Some(previous) = previous else { return Ok(()) };
         (self.head.count, self.head.bytes) = (self.head.count - 1, self.head.bytes - previous.size(key));
-        self.machine.accounts.remove(&previous.writer, previous.size(key));
+        self.machine.accounts.remove(&previous.writer, [1, previous.size(key)]);
         match previous.meta.lease.cast_signed() {
             0 => Ok(()),
             id => self.tables.remove(Table::KeyLeases, &leases::row_key(id, key)),
@@ -266,7 +266,7 @@ impl<'a> Writer<'a> {
             self.delete_range(&KeyRange::key(&key))?;
         }
         self.head.leases -= 1;
-        self.machine.accounts.remove(&lease.owner, 0);
+        self.machine.accounts.remove(&lease.owner, [1, 0]);
         self.machine.schedule.iter_mut().for_each(|schedule| schedule.etcd.leases.remove(id.cast_unsigned()));
         self.tables.remove(Table::KeyLeases, &leases::row_key(id, &[]))
     }

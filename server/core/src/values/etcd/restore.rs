@@ -24,16 +24,15 @@ pub fn is_valid_lease(id: &[u8], row: &[u8]) -> bool {
 }
 
 impl Machine {
-    /// Stages a key, and returns its size.
-    pub(in crate::values) fn stage_key(&mut self, tables: &mut dyn TablesMut, key: &[u8], row: &[u8]) -> Result<u64> {
+    pub(in crate::values) fn stage_key(&mut self, tables: &mut dyn TablesMut, key: &[u8], row: &[u8]) -> Result<()> {
         let mut record = Record::decode(key, row)?;
         let content = core::mem::take(&mut record.tail);
         record.set_content(tables, Table::StagedChunks, &mut self.head, &content)?;
         if record.meta.lease != 0 {
             tables.insert(Table::StagedKeyLeases, &leases::row_key(record.meta.lease.cast_signed(), key), &[])?;
         }
-        tables.insert(Table::StagedKeys, key, &record.encode(key))?;
-        Ok(record.size(key))
+        self.staged.add_key(key, &record);
+        tables.insert(Table::StagedKeys, key, &record.encode(key))
     }
 
     pub(in crate::values) fn stage_key_lease(tables: &mut dyn TablesMut, id: &[u8], row: &[u8]) -> Result<()> {
@@ -65,15 +64,9 @@ impl Machine {
             head.skip_revisions(time);
         }
         (head.own_revisions, head.was_written) = ([1, head.revision], true);
-        let mut cursor = Cursor::new(Table::StagedKeys, &[]);
-        while let Some((key, row)) = cursor.next(tables)? {
-            let mut record = Record::decode(&key, &row)?;
-            (head.count, head.bytes) = (head.count + 1, head.bytes + record.size(&key));
-            // Both clusters have counted from 1, so a client may know another value under this revision.
-            if is_foreign && old.has_used(record.meta.modified) {
-                record.meta.modified = head.revision;
-                tables.insert(Table::StagedKeys, &key, &record.encode(&key))?;
-            }
+        [head.count, head.bytes] = self.staged.keys;
+        if is_foreign && old.own_revisions != [0; 2] {
+            replace_used_revisions(tables, &old, head.revision)?;
         }
         end_changed_leases(tables)?;
         tables.rename(Table::StagedKeys, Table::Keys)?;
@@ -95,15 +88,23 @@ impl Machine {
             .try_for_each(|(id, lease)| tables.insert(Table::KeyLeases, &leases::row_key(*id, &[]), &lease.encode()))
     }
 
-    /// Visits the owner and the size of each key and each lease.
-    pub(in crate::values) fn for_each_key_owner(tables: &dyn Tables, mut visit: impl FnMut(&[u8], u64)) -> Result<()> {
-        let mut cursor = Cursor::new(Table::Keys, &[]);
-        while let Some((key, row)) = cursor.next(tables)? {
-            let record = Record::decode(&key, &row)?;
-            visit(&record.writer, record.size(&key));
-        }
-        leases::for_each(tables, |_, lease| visit(&lease.owner, 0))
+    /// Visits the owner of each lease.
+    pub(in crate::values) fn for_each_key_lease_owner(tables: &dyn Tables, mut visit: impl FnMut(&[u8])) -> Result<()> {
+        leases::for_each(tables, |_, lease| visit(&lease.owner))
     }
+}
+
+/// Assigns `revision` to each staged key whose own revision a client may know with another value. Both clusters have counted from 1.
+fn replace_used_revisions(tables: &mut dyn TablesMut, old: &Head, revision: u64) -> Result<()> {
+    let mut cursor = Cursor::new(Table::StagedKeys, &[]);
+    while let Some((key, row)) = cursor.next(tables)? {
+        let mut record = Record::decode(&key, &row)?;
+        if old.has_used(record.meta.modified) {
+            record.meta.modified = revision;
+            tables.insert(Table::StagedKeys, &key, &record.encode(&key))?;
+        }
+    }
+    Ok(())
 }
 
 /// Lets a client renew a staged lease only if that lease still exists with the same keys. The client would otherwise go on, while it has
