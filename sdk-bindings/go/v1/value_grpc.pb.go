@@ -74,9 +74,10 @@ type ValueServiceClient interface {
 	// Errors: those of PutValue.
 	ChangeValues(ctx context.Context, in *ChangeValuesRequest, opts ...grpc.CallOption) (*ChangeValuesResponse, error)
 	// Deletes all values of a prefix or a range, however many, in one revision. The caller must be allowed to change
-	// every path with the prefix. Blocks and can be retried like PutValue.
+	// every path with the prefix. Blocks and can be retried like PutValue. A large range is counted first, which can take
+	// some seconds. Other changes do not wait for that.
 	//
-	// Errors: those of PutValue.
+	// Errors: those of PutValue; CLUSTER_STATE with the state "counting" if the deadline ends before the count.
 	DeleteValues(ctx context.Context, in *DeleteValuesRequest, opts ...grpc.CallOption) (*DeleteValuesResponse, error)
 	// Counts the values of a prefix or a range that the caller may see, at one revision. Safe to retry.
 	//
@@ -298,9 +299,10 @@ type ValueServiceServer interface {
 	// Errors: those of PutValue.
 	ChangeValues(context.Context, *ChangeValuesRequest) (*ChangeValuesResponse, error)
 	// Deletes all values of a prefix or a range, however many, in one revision. The caller must be allowed to change
-	// every path with the prefix. Blocks and can be retried like PutValue.
+	// every path with the prefix. Blocks and can be retried like PutValue. A large range is counted first, which can take
+	// some seconds. Other changes do not wait for that.
 	//
-	// Errors: those of PutValue.
+	// Errors: those of PutValue; CLUSTER_STATE with the state "counting" if the deadline ends before the count.
 	DeleteValues(context.Context, *DeleteValuesRequest) (*DeleteValuesResponse, error)
 	// Counts the values of a prefix or a range that the caller may see, at one revision. Safe to retry.
 	//

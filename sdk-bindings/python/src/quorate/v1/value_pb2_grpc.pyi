@@ -72,9 +72,10 @@ class ValueServiceStub:
     """
     DeleteValues: _grpc.UnaryUnaryMultiCallable[_value_pb2.DeleteValuesRequest, _value_pb2.DeleteValuesResponse]
     """Deletes all values of a prefix or a range, however many, in one revision. The caller must be allowed to change
-    every path with the prefix. Blocks and can be retried like PutValue.
+    every path with the prefix. Blocks and can be retried like PutValue. A large range is counted first, which can take
+    some seconds. Other changes do not wait for that.
 
-    Errors: those of PutValue.
+    Errors: those of PutValue; CLUSTER_STATE with the state "counting" if the deadline ends before the count.
     """
     CountValues: _grpc.UnaryUnaryMultiCallable[_value_pb2.CountValuesRequest, _value_pb2.CountValuesResponse]
     """Counts the values of a prefix or a range that the caller may see, at one revision. Safe to retry.
@@ -170,9 +171,10 @@ class ValueServiceAsyncStub(ValueServiceStub):
     """
     DeleteValues: _aio.UnaryUnaryMultiCallable[_value_pb2.DeleteValuesRequest, _value_pb2.DeleteValuesResponse]  # type: ignore[assignment]
     """Deletes all values of a prefix or a range, however many, in one revision. The caller must be allowed to change
-    every path with the prefix. Blocks and can be retried like PutValue.
+    every path with the prefix. Blocks and can be retried like PutValue. A large range is counted first, which can take
+    some seconds. Other changes do not wait for that.
 
-    Errors: those of PutValue.
+    Errors: those of PutValue; CLUSTER_STATE with the state "counting" if the deadline ends before the count.
     """
     CountValues: _aio.UnaryUnaryMultiCallable[_value_pb2.CountValuesRequest, _value_pb2.CountValuesResponse]  # type: ignore[assignment]
     """Counts the values of a prefix or a range that the caller may see, at one revision. Safe to retry.
@@ -295,9 +297,10 @@ class ValueServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_value_pb2.DeleteValuesResponse, _abc.Awaitable[_value_pb2.DeleteValuesResponse]]:
         """Deletes all values of a prefix or a range, however many, in one revision. The caller must be allowed to change
-        every path with the prefix. Blocks and can be retried like PutValue.
+        every path with the prefix. Blocks and can be retried like PutValue. A large range is counted first, which can take
+        some seconds. Other changes do not wait for that.
 
-        Errors: those of PutValue.
+        Errors: those of PutValue; CLUSTER_STATE with the state "counting" if the deadline ends before the count.
         """
 
     @_abc_1.abstractmethod

@@ -1391,9 +1391,10 @@ export const ValueService: GenService<{
   },
   /**
    * Deletes all values of a prefix or a range, however many, in one revision. The caller must be allowed to change
-   * every path with the prefix. Blocks and can be retried like PutValue.
+   * every path with the prefix. Blocks and can be retried like PutValue. A large range is counted first, which can take
+   * some seconds. Other changes do not wait for that.
    *
-   * Errors: those of PutValue.
+   * Errors: those of PutValue; CLUSTER_STATE with the state "counting" if the deadline ends before the count.
    *
    * @generated from rpc quorate.v1.ValueService.DeleteValues
    */
