@@ -4,16 +4,20 @@ use std::{any::Any, time::Duration};
 
 use anyhow::{Context, Result};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use quorate::{Client, ClientOptions, Error, Reason, Session, SessionOptions, ValueWatchOptions};
+use quorate::{Client, ClientOptions, Error, Reason, Session, SessionOptions};
 use quorate_proto::v1::{
-    BarrierPlan, ChangeValuesRequest, LockClaim, NameMode, ValueEdit, barrier_plan::Parties, value_edit::Edit,
+    BarrierPlan, ChangeValuesRequest, LockClaim, NameMode, ValueEdit, WatchValuesRequest, barrier_plan::Parties,
+    value_edit::Edit, value_service_client::ValueServiceClient,
 };
 use quorate_tests::{Cluster, lock_claim};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
+use tonic::{Code, Status, transport::Channel};
 
 const HOUR: Duration = Duration::from_hours(1);
 /// Time after which a call that was not refused counts as waiting.
 const REFUSAL_TIME: Duration = Duration::from_secs(10);
+/// Time between two calls that wait.
+const ARRIVAL_INTERVAL: Duration = Duration::from_micros(500);
 /// Number of connections among which the load is spread.
 const CONNECTIONS: usize = 30;
 /// Number of values in a transaction.
@@ -44,18 +48,21 @@ pub(super) struct Load {
     limit: Limit,
     endpoint: String,
     clients: Vec<Client>,
+    /// Connections to the first agent.
+    channels: Vec<Channel>,
     sessions: Vec<Session>,
 }
 
 impl Limit {
-    /// Returns the name, and the number of items that the limit allows.
+    /// Returns the name, and the number of items that the limit allows. Idle sessions have a quarter of that, since two cores
+    /// cannot keep more than the limit alive together with their clients.
     pub(super) fn description(self) -> (&'static str, usize) {
         match self {
             Self::Values => ("values, in hundreds", 10_000),
             Self::ValueBytes => ("MiB of values", 2048),
             Self::Leases => ("leases", 100_000),
             Self::Sessions => ("sessions", 100_000),
-            Self::IdleSessions => ("idle sessions", 100_000),
+            Self::IdleSessions => ("idle sessions", 25_000),
             Self::Names => ("names", 200_000),
             Self::NameBytes => ("names of 64 KiB", 4096),
             Self::Holders => ("holders of a lock", 10_000),
@@ -88,7 +95,9 @@ impl Load {
         };
         let open = |number: usize| clients[number % CONNECTIONS].open_session(SessionOptions::new().ttl(HOUR));
         let sessions = stream::iter(0..session_count).map(open).buffered(64).try_collect().await?;
-        Ok(Self { limit, endpoint: cluster.agents()[0].api().to_owned(), clients, sessions })
+        let first = &cluster.agents()[0];
+        let channels = (0..CONNECTIONS).map(|_| first.channel()).collect();
+        Ok(Self { limit, endpoint: first.api().to_owned(), clients, channels, sessions })
     }
 
     /// Tries to add this many items, and returns those that were accepted. Any other refusal than `LIMIT_REACHED` is an error.
@@ -126,16 +135,19 @@ impl Load {
             }
             Limit::Queue => {
                 let session = session();
-                return accepted(async move { session.acquire(lock_claim("lock")).await }).await;
+                return accepted(number, async move { session.acquire(lock_claim("lock")).await }).await;
             }
             Limit::Participants => {
                 let (session, parties) = (session(), Some(Parties::Count(self.limit.description().1 as u32)));
                 let plan = BarrierPlan { parties, ..<_>::default() };
-                return accepted(async move { session.enter_barrier("barrier", plan).await }).await;
+                return accepted(number, async move { session.enter_barrier("barrier", plan).await }).await;
             }
             Limit::Watchers => {
-                let mut watch = self.clients[number % 10 * 3].watch_values(ValueWatchOptions::new(path))?;
-                watch.next().await.context("no snapshot")??;
+                // The SDK would wait until there is room.
+                let mut stub = ValueServiceClient::new(self.channels[number % CONNECTIONS].clone());
+                let mut watch =
+                    stub.watch_values(WatchValuesRequest { prefix: path, ..<_>::default() }).await?.into_inner();
+                watch.message().await?.context("no snapshot")?;
                 return Ok(Box::new(watch));
             }
             Limit::Connections => {
@@ -151,10 +163,15 @@ impl Load {
 
 fn is_limit(error: &anyhow::Error) -> bool {
     error.downcast_ref::<Error>().and_then(Error::reason) == Some(&Reason::LimitReached)
+        || error.downcast_ref::<Status>().is_some_and(|status| status.code() == Code::ResourceExhausted)
 }
 
 /// Starts a call that may wait for long, and returns its early failure.
-async fn accepted<T: Send + 'static>(call: impl Future<Output = Result<T, Error>> + Send + 'static) -> Result<Item> {
+async fn accepted<T: Send + 'static>(
+    number: usize,
+    call: impl Future<Output = Result<T, Error>> + Send + 'static,
+) -> Result<Item> {
+    sleep(ARRIVAL_INTERVAL * number as u32).await;
     if let Ok(result) = timeout(REFUSAL_TIME, tokio::spawn(call)).await {
         result??;
     }
