@@ -24,6 +24,7 @@
 mod access;
 mod args;
 mod clients;
+mod cluster_cost;
 mod coordination;
 mod etcd;
 mod failover;

@@ -4,13 +4,13 @@ mod items;
 
 use std::time::{Duration, Instant};
 
-use quorate_tests::Cluster;
 use tokio::time::sleep;
 
 use self::items::{Items, Kind};
 use crate::{
     args::Plan,
-    idle::{processor_seconds, resident_bytes},
+    cluster_cost::{idle_percent, total},
+    idle::resident_bytes,
     machine::Machine,
     measure::Progress,
     report::{Report, table},
@@ -22,8 +22,6 @@ const METHOD: &str = include_str!("how.md");
 /// Number of turns that the clusters take at each request.
 const TURNS: usize = 10;
 const TURN_TIME: Duration = Duration::from_millis(100);
-/// The default time to live of a session, so that the window has equally many keep-alives of each.
-const IDLE_WINDOW: Duration = Duration::from_secs(10);
 
 /// Runs the benchmark, and returns the report.
 ///
@@ -67,9 +65,7 @@ async fn compare(kind: Kind, counts: [usize; 2]) -> Result<Vec<Vec<String>>, Str
     };
     let mut idle = Vec::new();
     for (_, cluster) in &clusters {
-        let before = total(cluster, processor_seconds)?;
-        sleep(IDLE_WINDOW).await;
-        idle.push(100.0 * (total(cluster, processor_seconds)? - before) / IDLE_WINDOW.as_secs_f64());
+        idle.push(idle_percent(cluster).await?);
     }
     let mut rows = vec![row("kB for each item", memory), row("idle, % of a core", idle)];
     for &request in kind.requests() {
@@ -85,9 +81,4 @@ async fn compare(kind: Kind, counts: [usize; 2]) -> Result<Vec<Vec<String>>, Str
         rows.push(row(request.label(), millis.into_iter().filter_map(|all| quantile(all, 0.5)).collect()));
     }
     Ok(rows)
-}
-
-/// Returns the sum of a counter over all agents.
-fn total(cluster: &Cluster, counter: fn(u32) -> Option<f64>) -> Result<f64, &'static str> {
-    cluster.agents().iter().map(|agent| counter(agent.pid())).sum::<Option<f64>>().ok_or("an agent has ended")
 }

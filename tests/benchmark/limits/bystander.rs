@@ -9,9 +9,9 @@ use tokio::{runtime::Builder, sync::oneshot, task::JoinHandle, time::sleep};
 
 const WRITE_INTERVAL: Duration = Duration::from_millis(50);
 
-/// What the bystander has seen.
+/// The measurements of the bystander.
 #[derive(Debug, Default)]
-pub(super) struct Experience {
+pub(super) struct Observations {
     pub(super) slowest_write: Duration,
     /// The first failure.
     pub(super) harm: Option<String>,
@@ -20,7 +20,7 @@ pub(super) struct Experience {
 /// The running bystander. It has a thread of its own, so that it does not wait behind the tasks of the load.
 pub(super) struct Bystander {
     stop: oneshot::Sender<()>,
-    thread: JoinHandle<Result<Experience>>,
+    thread: JoinHandle<Result<Observations>>,
 }
 
 impl Bystander {
@@ -40,14 +40,14 @@ impl Bystander {
         Ok(Self { stop, thread })
     }
 
-    pub(super) async fn finish(self) -> Result<Experience> {
+    pub(super) async fn finish(self) -> Result<Observations> {
         drop(self.stop);
         self.thread.await?
     }
 }
 
-async fn observe(client: &Client, lock: &Held, stopped: oneshot::Receiver<()>) -> Experience {
-    let mut seen = Experience::default();
+async fn observe(client: &Client, lock: &Held, stopped: oneshot::Receiver<()>) -> Observations {
+    let mut seen = Observations::default();
     let writes = async {
         loop {
             let start = Instant::now();

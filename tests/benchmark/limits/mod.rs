@@ -3,9 +3,9 @@
 mod bystander;
 mod load;
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use quorate::Session;
 use quorate_tests::{Cluster, memory::show_memory_limit, metrics};
 use tokio::time::sleep;
@@ -14,7 +14,7 @@ pub(crate) use self::load::Limit;
 use self::{bystander::Bystander, load::Load};
 use crate::{
     args::Plan,
-    idle::processor_seconds,
+    cluster_cost::{IDLE_WINDOW, idle_percent},
     machine::Machine,
     measure::Progress,
     report::{Report, table},
@@ -22,8 +22,6 @@ use crate::{
 
 const METHOD: &str = include_str!("how.md");
 const MEMORY_LIMIT: u64 = 512 << 20;
-/// The default time to live of a session, so that the window has equally many keep-alives of each.
-const IDLE_WINDOW: Duration = Duration::from_secs(10);
 const COLUMNS: [&str; 9] = [
     "limit",
     "tried",
@@ -64,9 +62,8 @@ async fn exceed(limit: Limit, attempts: usize) -> Result<Vec<String>> {
     let (epoch, bystander) = (cluster.quorum_all().await, Bystander::start(&cluster).await?);
     let (load, start) = (Load::prepare(limit, &cluster, attempts).await?, Instant::now());
     let items = load.run(attempts).await?;
-    let (seconds, before) = (start.elapsed().as_secs_f64(), processor_time(&cluster)?);
-    sleep(IDLE_WINDOW).await;
-    let idle = 100.0 * (processor_time(&cluster)? - before) / IDLE_WINDOW.as_secs_f64();
+    let seconds = start.elapsed().as_secs_f64();
+    let idle = idle_percent(&cluster).await.map_err(anyhow::Error::msg)?;
     let lapsed = items.iter().filter_map(|item| item.downcast_ref::<Session>()).filter(|session| !session.is_live());
     let (accepted, lapsed) = (items.len(), lapsed.count());
     drop(items);
@@ -89,15 +86,6 @@ async fn exceed(limit: Limit, attempts: usize) -> Result<Vec<String>> {
         format!("{:.2}", seen.slowest_write.as_secs_f64()),
         harm.unwrap_or_else(|| "none".to_owned()),
     ])
-}
-
-fn processor_time(cluster: &Cluster) -> Result<f64> {
-    cluster
-        .agents()
-        .iter()
-        .map(|agent| processor_seconds(agent.pid()))
-        .sum::<Option<f64>>()
-        .context("an agent has ended")
 }
 
 /// Returns the number of steps of all drivers that took more than 12.8 ms.
